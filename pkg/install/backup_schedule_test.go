@@ -25,9 +25,7 @@ func TestBackupSchedule(t *testing.T) {
 			s := fakeSession(t, h, inv, revert)
 			plan = mustPlan(t, s)
 			mustApply(t, s, plan)
-			if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
-				t.Errorf("%s: another run would %q", scheduler, lines(again))
-			}
+			mustBeInstalled(t, fakeSession(t, h, inv, nil), scheduler)
 			for file, f := range h.files {
 				if strings.HasPrefix(file, "/etc/") {
 					state += file + "\n" + string(f.data)
@@ -74,7 +72,7 @@ func TestSchedulesAfterMigration(t *testing.T) {
 	h, inv := newFakeHost(t, "zk1", true), remoteInventory(t, "")
 	inv.Backup.Dir = "/backup"
 	s := fakeSession(t, h, inv, nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	v := s.Servers()[0]
 	v.Paths.LogDir, v.Purge.Keep = "/var/log/other", 9
 	for name, do := range map[spec.Step]ops.ServerStep{spec.PurgeStep: service.Purge, spec.BackupStep: service.Backup} {

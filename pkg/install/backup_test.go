@@ -80,12 +80,8 @@ func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	s := session(t, inv, nil)
 	plan, err := s.PlanRestore(t.Context(), b)
 	must(t, err)
-	if _, err := s.Restore(t.Context(), plan); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := s.Verify(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(s.Restore(t.Context(), plan)))
+	must(t, errOf(s.Verify(t.Context())))
 }
 
 // A backup has every write that was acknowledged before it began, and only committed ones. It can be restored into the
@@ -123,9 +119,7 @@ func TestBackupAndRestore(t *testing.T) {
 	t.Run("interrupted", func(t *testing.T) { testPartOfRestore(t, inv, b) })
 	mustRestore(t, inv, b)
 	for _, v := range servers {
-		if !hasZnode(t, v, "/w1") {
-			t.Errorf("%s does not have the data of the backup", v.Name)
-		}
+		mustHaveZnode(t, v, "/w1")
 	}
 	if hasZnode(t, servers[0], "/later") {
 		t.Error("a write after the backup is still there")
@@ -138,9 +132,7 @@ func TestBackupAndRestore(t *testing.T) {
 		mustApply(t, s, plan)
 		install(t, inv, nil)
 		mustRestore(t, inv, b)
-		if !hasZnode(t, servers[2], "/w1") {
-			t.Error("the data of the backup is missing")
-		}
+		mustHaveZnode(t, servers[2], "/w1")
 		mustBeHealthy(t, inv)
 	})
 }
@@ -175,9 +167,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	}
 	for _, v := range after.Servers()[1:] {
 		waitServing(t, v)
-		if !hasZnode(t, v, "/later") {
-			t.Errorf("%s serves other data than before", v.Name)
-		}
+		mustHaveZnode(t, v, "/later")
 	}
 	if st := after.prober.Status(t.Context(), after.Servers()[0]); st.Role != "" {
 		t.Errorf("zk1, which has the backup, serves as %s beside the others", st.Role)

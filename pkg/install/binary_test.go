@@ -22,9 +22,7 @@ func writeProgram(t *testing.T, dir, name string, content []byte) string {
 func relabeled(t *testing.T, file, arch string) []byte {
 	t.Helper()
 	content := testutil.ReadFile(t, file)
-	if _, err := hex.Decode(content[18:20], []byte(spec.Headers[arch][4:])); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(hex.Decode(content[18:20], []byte(spec.Headers[arch][4:]))))
 	return content
 }
 
@@ -85,8 +83,6 @@ func TestMixedArchitectures(t *testing.T) {
 				t.Errorf("%s has %q: %v", name, got, err)
 			}
 		}
-		if again := mustPlan(t, f.session(t, inv, both)); !again.Empty() {
-			t.Errorf("after the %s run, there is more to do: %q", c.version, lines(again))
-		}
+		mustBeInstalled(t, f.session(t, inv, both), c.version)
 	}
 }

@@ -64,9 +64,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 			if elections := epochOf(t, after, "/after") - was; elections < 1 || elections > most {
 				t.Errorf("%d new leaders, want 1 to %d", elections, most)
 			}
-			if plan := mustPlan(t, session(t, after, nil)); !plan.Empty() {
-				t.Errorf("another run would change something: %q", lines(plan))
-			}
+			mustBeInstalled(t, session(t, after, nil))
 		})
 	}
 }

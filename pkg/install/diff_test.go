@@ -69,9 +69,6 @@ func TestNestedDirectoryGetsItsOwner(t *testing.T) {
 	h := newFakeHost(t, "zk1", true)
 	inv := remoteInventory(t, "")
 	inv.Paths.DataDir, inv.Paths.LogDir = "/srv/zk", "/srv/zk/log"
-	s := fakeSession(t, h, inv, nil)
-	mustApply(t, s, mustPlan(t, s))
-	if p := mustPlan(t, fakeSession(t, h, inv, nil)); !p.Empty() {
-		t.Errorf("the next plan has %+v", p.Hosts[0].Changes)
-	}
+	applyAll(t, fakeSession(t, h, inv, nil))
+	mustBeInstalled(t, fakeSession(t, h, inv, nil))
 }

@@ -125,9 +125,7 @@ func failingChecks() []failingCheck {
 // TestEarlierInstallation and TestReadOldInstallation have the checks of other installations.
 func TestPreflightChecksFail(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "git"), []byte("#!/bin/sh\necho secret\n"), 0o755); err != nil { // it ignores nothing
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(dir, "git"), []byte("#!/bin/sh\necho secret\n"), 0o755)) // it ignores nothing
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 	complaints := func(t *testing.T, tc failingCheck) []Finding {
 		f := newFakes(t, 2)

@@ -43,9 +43,7 @@ func TestGrowAndShrink(t *testing.T) {
 		written = append(written, step.name)
 		for _, v := range servers {
 			for _, path := range written {
-				if !hasZnode(t, v, path) {
-					t.Errorf("%s: %s has lost %s", step.name, v.Name, path)
-				}
+				mustHaveZnode(t, v, path, step.name)
 			}
 		}
 	}
@@ -86,9 +84,7 @@ func TestReplaceHost(t *testing.T) {
 	install(t, next, nil)
 	mustBeHealthy(t, next)
 	for _, v := range session(t, next, nil).Servers() {
-		if !hasZnode(t, v, "/kept") {
-			t.Errorf("%s has lost the data", v.Name)
-		}
+		mustHaveZnode(t, v, "/kept")
 		if v.Name == "zk4" && v.ID != 4 {
 			t.Errorf("zk4 has id %d, which was %s's", v.ID, leader)
 		}

@@ -67,9 +67,7 @@ func smallBinary(t *testing.T, text string) *Binary {
 	f, err := os.Create(filepath.Join(t.TempDir(), "zkctl"))
 	must(t, err)
 	t.Cleanup(func() { f.Close() })
-	if _, err := f.WriteString(text); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(f.WriteString(text)))
 	version, _ := program.Parse([]byte(versionOf(text))) // the zero value stands for an unknown version
 	b := spec.BinaryIn(f)
 	b.Arch, b.Size, b.SHA256, b.Program = "amd64", int64(len(text)), spec.Digest([]byte(text)), version
@@ -157,8 +155,23 @@ func mustResolve(t *testing.T, inv *inventory.Inventory) []inventory.Server {
 
 func mustApply(t *testing.T, s *Session, plan Plan) {
 	t.Helper()
-	if _, err := s.Apply(t.Context(), plan); err != nil {
-		t.Fatal(err)
+	must(t, errOf(s.Apply(t.Context(), plan)))
+}
+
+// errOf returns the error of a call whose result does not matter.
+func errOf[T any](_ T, err error) error { return err }
+
+// applyAll plans an installation and applies it.
+func applyAll(t *testing.T, s *Session) {
+	t.Helper()
+	mustApply(t, s, mustPlan(t, s))
+}
+
+// mustBeInstalled checks that an installation has nothing to do. when names the case.
+func mustBeInstalled(t *testing.T, s *Session, when ...any) {
+	t.Helper()
+	if plan := mustPlan(t, s); !plan.Empty() {
+		t.Errorf("%v: an installation would still %q", when, lines(plan))
 	}
 }
 
@@ -168,9 +181,7 @@ func install(t *testing.T, inv *inventory.Inventory, change func(*Options)) Plan
 	s := session(t, inv, change)
 	plan := mustPlan(t, s)
 	mustApply(t, s, plan)
-	if _, err := s.Verify(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(s.Verify(t.Context())))
 	return plan
 }
 
@@ -247,67 +258,48 @@ type cutHost struct {
 	left *int
 }
 
-func (h cutHost) change() error {
+func (h cutHost) change(do func() error) error {
 	h.mu.Lock()
-	defer h.mu.Unlock()
-	if *h.left--; *h.left < 0 {
+	*h.left--
+	cut := *h.left < 0
+	h.mu.Unlock()
+	if cut {
 		return errCut
 	}
-	return nil
+	return do()
 }
 
 func (h cutHost) WriteFile(ctx context.Context, path string, data []byte, meta transport.FileMeta) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.WriteFile(ctx, path, data, meta)
+	return h.change(func() error { return h.Host.WriteFile(ctx, path, data, meta) })
 }
 
 func (h cutHost) Upload(ctx context.Context, path string, src transport.Source, meta transport.FileMeta, progress func(int64)) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.Upload(ctx, path, src, meta, progress)
+	return h.change(func() error { return h.Host.Upload(ctx, path, src, meta, progress) })
 }
 
 func (h cutHost) MkdirAll(ctx context.Context, path string, meta transport.FileMeta) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.MkdirAll(ctx, path, meta)
+	return h.change(func() error { return h.Host.MkdirAll(ctx, path, meta) })
 }
 
 func (h cutHost) SetMeta(ctx context.Context, path string, meta transport.FileMeta) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.SetMeta(ctx, path, meta)
+	return h.change(func() error { return h.Host.SetMeta(ctx, path, meta) })
 }
 
 func (h cutHost) Rename(ctx context.Context, from, to string) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.Rename(ctx, from, to)
+	return h.change(func() error { return h.Host.Rename(ctx, from, to) })
 }
 
 func (h cutHost) Remove(ctx context.Context, path string) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.Remove(ctx, path)
+	return h.change(func() error { return h.Host.Remove(ctx, path) })
 }
 
 func (h cutHost) RemoveAll(ctx context.Context, path string) error {
-	if err := h.change(); err != nil {
-		return err
-	}
-	return h.Host.RemoveAll(ctx, path)
+	return h.change(func() error { return h.Host.RemoveAll(ctx, path) })
 }
 
 func (h cutHost) Run(ctx context.Context, cmd transport.Command) (transport.Result, error) {
 	if changesHost(cmd.Argv) {
-		if err := h.change(); err != nil {
+		if err := h.change(func() error { return nil }); err != nil {
 			return transport.Result{}, err
 		}
 	}

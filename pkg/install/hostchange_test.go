@@ -112,15 +112,9 @@ func mustChange(t *testing.T, c *HostChange, err error) {
 	t.Helper()
 	defer c.Close()
 	must(t, err)
-	if _, err := c.Apply(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.After().Verify(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if again := mustPlan(t, c.After()); !again.Empty() {
-		t.Errorf("an installation would still %q", lines(again))
-	}
+	must(t, errOf(c.Apply(t.Context())))
+	must(t, errOf(c.After().Verify(t.Context())))
+	mustBeInstalled(t, c.After())
 }
 
 // This removes a follower and then the leader of an ensemble, renames a host whose directories have its name, and adds

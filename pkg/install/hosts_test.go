@@ -25,7 +25,7 @@ func TestRootCrontabUsesServiceAccount(t *testing.T) {
 	inv := remoteInventory(t, "")
 	takeOver := func(o *Options) { o.TakeOver = true }
 	s := fakeSession(t, h, inv, takeOver)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	crontab := strings.Split(strings.TrimSpace(h.crontab), "\n")
 	if len(crontab) != 3 || !strings.HasPrefix(crontab[1], "@reboot su -s /bin/sh -c ") || !strings.HasPrefix(crontab[2], "0 0 * * * su -s /bin/sh -c ") ||
 		strings.Count(h.crontab, " zookeeper /usr/local/bin/zkctl /etc/zkctl/zoo.cfg ") != 2 {
@@ -39,9 +39,7 @@ func TestRootCrontabUsesServiceAccount(t *testing.T) {
 			t.Errorf("%s belongs to %q", p, f.owner)
 		}
 	}
-	if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
-		t.Errorf("a second run would change %d things", again.Len())
-	}
+	mustBeInstalled(t, fakeSession(t, h, inv, nil))
 	h.files["/var/lib/zkctl/zkdata/purge.lock"] = &fakeFile{owner: "root"}
 	if again := mustPlan(t, fakeSession(t, h, inv, nil)); len(lines(again)) != 1 || !strings.Contains(lines(again)[0], "zkdata/purge.lock owner zookeeper:zookeeper") {
 		t.Errorf("for a lock that the purge made as root the plan is %q", lines(again))
@@ -132,13 +130,11 @@ func TestUnitForTheHostsSystemd(t *testing.T) {
 		h := newFakeHost(t, "zk1", true)
 		h.traits = tc.says
 		s := fakeSession(t, h, remoteInventory(t, ""), nil)
-		mustApply(t, s, mustPlan(t, s))
+		applyAll(t, s)
 		if unit := h.files["/etc/systemd/system/zkctl-zk1.service"].data; strings.Contains(unit, "\nStartLimitInterval=0\n") != tc.old {
 			t.Errorf("for %q the unit is\n%s", tc.says, unit)
 		}
-		if again := mustPlan(t, fakeSession(t, h, remoteInventory(t, ""), nil)); !again.Empty() {
-			t.Errorf("for %q a second run would change %q", tc.says, lines(again))
-		}
+		mustBeInstalled(t, fakeSession(t, h, remoteInventory(t, ""), nil), tc.says)
 	}
 }
 
@@ -191,7 +187,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 		t.Errorf("tried as %s", h.triedAs)
 	}
 	s := fakeSession(t, h, remoteInventory(t, config), nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	unit := h.files["/etc/systemd/system/zkctl-zk1.service"].data
 	for _, line := range []string{"ProtectHome=read-only", "ReadWritePaths=/var/lib/zkctl/zkdata /var/lib/zkctl/zkdatalog /var/log/zkctl /srv/audit"} {
 		if !strings.Contains(unit, "\n"+line+"\n") {
@@ -203,9 +199,7 @@ func TestFilesThatTheConfigurationNames(t *testing.T) {
 	}
 	dir := h.files["/srv/audit"]
 	dir.owner, dir.mode = "root", os.ModeDir|0o777 // the administrator's choice, which zkctl must not change
-	if again := mustPlan(t, fakeSession(t, h, remoteInventory(t, config), nil)); !again.Empty() {
-		t.Errorf("a second run would change %q", lines(again))
-	}
+	mustBeInstalled(t, fakeSession(t, h, remoteInventory(t, config), nil))
 }
 
 // preflightOnly runs one check on one machine.
@@ -230,8 +224,6 @@ func TestSELinuxLabelOfProgram(t *testing.T) {
 			t.Errorf("%+v: %q", tc, lines(plan))
 		}
 		mustApply(t, s, plan)
-		if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
-			t.Errorf("%+v: a second run would change %q", tc, lines(again))
-		}
+		mustBeInstalled(t, fakeSession(t, h, inv, nil), tc)
 	}
 }

@@ -30,7 +30,7 @@ func TestIDsStay(t *testing.T) {
 	}
 	first := fakeHosts(t, "name: zk1", "name: zk2", "name: zk3", "name: zk4")
 	s := open(first, nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	for name, h := range f {
 		if name != "zk5" {
 			h.write("5")
@@ -72,8 +72,7 @@ func TestIDsStay(t *testing.T) {
 
 // The error for conflicting ids names both sources.
 func TestIDConflicts(t *testing.T) {
-	f := newFakes(t, 3)
-	installFakes(t, f, 3)
+	f := installedFakes(t, 3)
 	f["zk3"].lose(t)
 	s := f.session(t, fakeHosts(t, "name: zk1", "name: zk2", "id: 7, name: zk3"), nil)
 	_, err := s.Plan(t.Context())
@@ -83,9 +82,7 @@ func TestIDConflicts(t *testing.T) {
 	conf := f["zk2"].files[path.Join("/etc/zkctl", "zoo.cfg")]
 	conf.data = strings.Replace(conf.data, "server.3=", "server.9=", 1)
 	_, err = Open(t.Context(), Options{Inventory: fakeHosts(t, "name: zk1", "name: zk2", "name: zk3"), Connect: f.connect})
-	if err == nil || !strings.Contains(err.Error(), "3 according to server.3 in /etc/zkctl/zoo.cfg on zk1, but 9 according to server.9 in /etc/zkctl/zoo.cfg on zk2") {
-		t.Errorf("two lists: %v", err)
-	}
+	mustFail(t, err, "3 according to server.3 in /etc/zkctl/zoo.cfg on zk1, but 9 according to server.9 in /etc/zkctl/zoo.cfg on zk2")
 }
 
 // If a new server has the id of a replaced server that may still run, the checks report it.

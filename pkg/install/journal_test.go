@@ -3,7 +3,6 @@ package install
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -29,9 +28,7 @@ func TestJournalOfOldSystemd(t *testing.T) {
 	if text, err := read(LogSource{Unit: "zk"}); err != nil || string(text) != "100.000000 h1 java[7]: started\n" {
 		t.Errorf("got %q, %v", text, err)
 	}
-	if _, err := read(LogSource{Unit: "closed"}); err == nil || !strings.Contains(err.Error(), "insufficient permissions") {
-		t.Errorf("the only source fails: %v", err)
-	}
+	mustFail(t, errOf(read(LogSource{Unit: "closed"})), "insufficient permissions")
 	if _, err := read(LogSource{Unit: "closed", File: "/zk.log"}); err != nil {
 		t.Errorf("beside a log file: %v", err)
 	}

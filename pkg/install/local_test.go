@@ -124,9 +124,7 @@ func testRolling(t *testing.T, inv *inventory.Inventory) {
 	if len(order) != 3 || order[2] != leader {
 		t.Errorf("restarted in the order %s, but %s led and comes last", order, leader)
 	}
-	if again := mustPlan(t, session(t, inv, nil)); !again.Empty() {
-		t.Errorf("after the restart there is still to do: %s", lines(again))
-	}
+	mustBeInstalled(t, session(t, inv, nil))
 }
 
 func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
@@ -212,9 +210,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 	if planted < 4 {
 		t.Fatalf("only %d files were found", planted)
 	}
-	if err := os.Remove(filepath.Join(dir, "bin", "zkctl")); err != nil { // as after an interrupted upload
-		t.Fatal(err)
-	}
+	must(t, os.Remove(filepath.Join(dir, "bin", "zkctl"))) // as after an interrupted upload
 	install(t, localInventory(t, dir, 1, ports, "  maxClientCnxns: 100\n"), nil)
 	for p := range filesBelow(t, dir) {
 		if transport.IsTemporary(filepath.Base(p)) {

@@ -55,9 +55,7 @@ func TestLockWhileReadingThePlan(t *testing.T) {
 			t.Errorf("the second operator gets %v", err)
 		}
 	}
-	if err := alice.Close(); err != nil { // the answer was no
-		t.Fatal(err)
-	}
+	must(t, alice.Close()) // the answer was no
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left after the release: %v %v", left, err)
 	}
@@ -169,24 +167,19 @@ func TestLockOfTheEnsemble(t *testing.T) {
 	on := func(name string, away ...string) func(*Options) {
 		return func(o *Options) { o.Only, o.Connect = []string{name}, hosts.without(away...).connect }
 	}
-	s := hosts.session(t, inv, nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, hosts.session(t, inv, nil))
 	for _, h := range hosts {
 		h.mode = "follower"
 	}
 	alice, bob := operator(t, inv, "alice", on("zk1", "zk2")), operator(t, inv, "bob", on("zk2", "zk1"))
-	if _, err := alice.PlanAction(t.Context(), StopServers); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(alice.PlanAction(t.Context(), StopServers)))
 	if _, err := bob.PlanAction(t.Context(), StopServers); !errors.Is(err, ErrLocked) {
 		t.Errorf("two runs on different hosts: %v", err)
 	}
 	alice.Close()
 	carol := operator(t, inv, "carol", on("zk3", "zk1", "zk2"))
 	plan := mustPlanAction(t, carol, StopServers)
-	if _, err := carol.Apply(t.Context(), plan); err == nil || !strings.Contains(err.Error(), "zk1, zk2 could not be locked") {
-		t.Errorf("with one of three hosts: %v", err)
-	}
+	mustFail(t, errOf(carol.Apply(t.Context(), plan)), "zk1, zk2 could not be locked")
 	hosts["zk3"].mode = "" // the ensemble does not serve any more, so there is nothing to protect
 	plan = mustPlanAction(t, carol, StopServers)
 	mustApply(t, carol, plan)

@@ -44,9 +44,7 @@ func TestLogTail(t *testing.T) {
 	next("")
 	write(file, "new\n")
 	next("new\n")
-	if err := os.WriteFile(file, []byte("a\n"), 0o644); err != nil { // truncated and written between two calls
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(file, []byte("a\n"), 0o644)) // truncated and written between two calls
 	next("")
 	next("a\n")
 

@@ -204,9 +204,7 @@ func TestManagedTLSRefusesOtherAuthority(t *testing.T) {
 	}
 	h.put("/etc/zkctl/zoo.cfg", "dataDir=/var/lib/zkctl/zkdata\nssl.quorum.keyStore.location=/etc/zkctl/managed-tls/server.pem\nsslQuorum=true\n")
 	own := sameDir(t, dir, "config: {sslQuorum: true}\nhosts: [{name: zk1, address: 127.0.0.1, ports: {client: 1, quorum: 2, election: 3}}]")
-	if _, err := fakeSession(t, h, own, nil).Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "the servers would refuse each other") {
-		t.Errorf("own certificates instead of those of zkctl: %v", err)
-	}
+	mustFail(t, errOf(fakeSession(t, h, own, nil).Plan(t.Context())), "the servers would refuse each other")
 	must(t, os.Mkdir(filepath.Join(dir, "hosts-tls"), 0o700))
 	if err := plan(); err == nil || !strings.Contains(err.Error(), "read the certificate authority in") {
 		t.Errorf("without ca.pem: %v", err)

@@ -94,9 +94,7 @@ func TestDataMove(t *testing.T) {
 		if !hasZnode(t, v, "/kept") {
 			t.Fatalf("%s: the data are lost", tc.name)
 		}
-		if again := mustPlan(t, session(t, tc.to, nil)); !again.Empty() {
-			t.Errorf("%s: another run would %s", tc.name, lines(again))
-		}
+		mustBeInstalled(t, session(t, tc.to, nil), tc.name)
 		if b, err := os.ReadFile(filepath.Join(serverOf(t, tc.to, "zk1").Paths.DataDir, serverevents.FileName)); err != nil || !bytes.HasPrefix(b, record) {
 			t.Errorf("%s: the record of events did not move: %v\n%s", tc.name, err, b)
 		}
@@ -114,15 +112,12 @@ func TestDataMove(t *testing.T) {
 
 // A move never overwrites other data.
 func TestDataMoveKeepsOtherData(t *testing.T) {
-	f := newFakes(t, 1)
-	installFakes(t, f, 1)
+	f := installedFakes(t, 1)
 	f["zk1"].write("5")
 	f["zk1"].mkdir("/srv/zk/version-2")
 	f["zk1"].files["/srv/zk/version-2/log.7"] = &fakeFile{}
 	_, err := f.session(t, elsewhere(f.inventory(t, 1), "/srv/zk", "/srv/zk"), nil).Plan(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "/srv/zk has other data") {
-		t.Errorf("got %v", err)
-	}
+	mustFail(t, err, "/srv/zk has other data")
 }
 
 // If the data cannot be copied, the server continues with the old directories.
@@ -132,9 +127,7 @@ func TestDataMoveFails(t *testing.T) {
 	must(t, createZnode(t, v, "/kept"))
 	to := filepath.Join(dir, "new")
 	must(t, os.MkdirAll(to, 0o755))
-	if err := os.WriteFile(filepath.Join(to, "version-2"), nil, 0o600); err != nil { // a file where the directory must be created
-		t.Fatal(err)
-	}
+	must(t, os.WriteFile(filepath.Join(to, "version-2"), nil, 0o600)) // a file where the directory must be created
 	s := session(t, elsewhere(inv, to, to), nil)
 	_, err := s.Apply(t.Context(), mustPlan(t, s))
 	if err == nil || !strings.Contains(err.Error(), "move the data of zk1") {
@@ -202,9 +195,7 @@ func baseDirMoves(t *testing.T, first, second *inventory.Inventory) {
 		if !hasZnode(t, v, "/kept") || now.EnsembleID() != s.EnsembleID() {
 			t.Fatalf("it is another ensemble after %q", lines(plan))
 		}
-		if again := mustPlan(t, now); !again.Empty() {
-			t.Errorf("another run would %s", lines(again))
-		}
+		mustBeInstalled(t, now)
 	}
 }
 
@@ -233,12 +224,15 @@ func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir strin
 	plan := mustPlan(t, s)
 	plan.of.Hosts[0].Starts[0].Do.Turn.Failed = true // the former files stay, as after an interruption
 	mustApply(t, s, plan)
-	if _, err := os.Stat(filepath.Join(v.Paths.DataDir, "version-2")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(os.Stat(filepath.Join(v.Paths.DataDir, "version-2"))))
 	must(t, createZnode(t, v, "/later"))
 	install(t, inv, nil)
-	if !hasZnode(t, v, "/later") {
-		t.Error("the write after the move is lost")
+	mustHaveZnode(t, v, "/later")
+}
+
+func mustHaveZnode(t *testing.T, v inventory.Server, path string, when ...any) {
+	t.Helper()
+	if !hasZnode(t, v, path) {
+		t.Errorf("%v: %s has lost %s", when, v.Name, path)
 	}
 }

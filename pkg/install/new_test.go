@@ -195,8 +195,7 @@ func TestStartRestored(t *testing.T) {
 		}, refused: "data of another history"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			f := newFakes(t, 3)
-			installFakes(t, f, 3)
+			f := installedFakes(t, 3)
 			for i, content := range tc.data {
 				if h := f[fmt.Sprintf("zk%d", i+1)]; content != "" {
 					h.restore(t, content)
@@ -223,7 +222,7 @@ func TestStartRestored(t *testing.T) {
 func installFakes(t *testing.T, f fakes, n int) {
 	t.Helper()
 	s := f.session(t, f.inventory(t, n), nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	for _, v := range s.Servers() {
 		if h := f[v.Name]; h.files[fakeData+"/initialize"] != nil || h.files[fakeData+"/version-2/snapshot.0"] == nil {
 			t.Fatalf("%s did not begin a database", v.Name)
@@ -233,8 +232,7 @@ func installFakes(t *testing.T, f fakes, n int) {
 
 // If all servers have lost their data, a new ensemble is created only on request.
 func TestNewEnsembleOnRequest(t *testing.T) {
-	f := newFakes(t, 3)
-	installFakes(t, f, 3)
+	f := installedFakes(t, 3)
 	for _, h := range f {
 		h.lose(t)
 	}
@@ -256,7 +254,7 @@ func TestEmptyServersStartLast(t *testing.T) {
 	f["zk3"].write("5")
 	told := &events{}
 	s := f.session(t, f.inventory(t, 3), func(o *Options) { o.Reporter = told })
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	var order []string
 	for _, e := range told.list {
 		if e.Phase == PhaseStart && e.Kind == Begin && strings.HasPrefix(e.What, "start server") {
@@ -266,4 +264,11 @@ func TestEmptyServersStartLast(t *testing.T) {
 	if len(order) != 3 || order[2] != "zk1" || !slices.Contains(order, "zk2") {
 		t.Errorf("started in the order %s", order)
 	}
+}
+
+func installedFakes(t *testing.T, n int) fakes {
+	t.Helper()
+	f := newFakes(t, n)
+	installFakes(t, f, n)
+	return f
 }

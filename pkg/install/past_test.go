@@ -2,11 +2,12 @@ package install
 
 import (
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // clientLines are lines of audit logs and of servers' logs. Those of the sessions from 0xa on only look like such.
@@ -21,8 +22,7 @@ time=2026-01-01T00:00:00.000Z level=WARN msg="quota exceeded" path="/msg=audit s
 `
 
 func TestClientsInLogs(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "audit.log")
-	must(t, os.WriteFile(file, []byte(strings.Repeat(clientLines, 3)), 0o600))
+	file := testutil.WriteFile(t, filepath.Join(t.TempDir(), "audit.log"), strings.Repeat(clientLines, 3), 0o600)
 	out, err := exec.CommandContext(t.Context(), "/bin/sh", "-c", sessionLines, "sh", "", file+".missing", file).Output()
 	if err != nil || string(out) != clientLines {
 		t.Fatalf("%v: want one line for each session:\n%s", err, out)

@@ -59,8 +59,7 @@ func TestPlans(t *testing.T) {
 			}
 			program := func(o *Options) { o.Binary.Size = 22_400_000 }
 			if tc.before != nil {
-				s := f.session(t, tc.before, nil)
-				mustApply(t, s, mustPlan(t, s))
+				applyAll(t, f.session(t, tc.before, nil))
 			}
 			plan, err := tc.plan(f.session(t, tc.now, program), t.Context())
 			must(t, err)
@@ -83,8 +82,7 @@ func TestPlanAsJSON(t *testing.T) {
 
 // A refused plan is returned so that it can be shown. It must not be carried out.
 func TestRefusedPlanIsNotApplied(t *testing.T) {
-	f := newFakes(t, 3)
-	installFakes(t, f, 3)
+	f := installedFakes(t, 3)
 	for _, h := range f {
 		h.write("5")
 	}

@@ -86,9 +86,7 @@ func TestReconfig(t *testing.T) {
 		mustBeDone(t, fewer, 1)
 		must(t, reconfigure(t, fewer, who))
 		s := session(t, fewer, nil)
-		if _, err := s.Verify(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errOf(s.Verify(t.Context())))
 		mustBeDone(t, fewer, 0)
 
 		// A removed server continues without a vote, even after a restart. If it is installed again while it is down,

@@ -18,8 +18,7 @@ import (
 // runFakes installs n hosts in memory whose servers have written something. The first one leads.
 func runFakes(t *testing.T, n int) fakes {
 	t.Helper()
-	f := newFakes(t, n)
-	installFakes(t, f, n)
+	f := installedFakes(t, n)
 	for name, h := range f {
 		h.write("5")
 		h.mode = map[bool]string{true: fourletter.ModeLeader, false: fourletter.ModeFollower}[name == "zk1"]
@@ -51,9 +50,7 @@ func TestRemoveHostThatIsAway(t *testing.T) {
 	if !slices.Equal(c.Notes, want) {
 		t.Errorf("notes: %q", c.Notes)
 	}
-	if _, err := c.Apply(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(c.Apply(t.Context())))
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
 		if cfg := f[name].files["/etc/zkctl/zoo.cfg"].data; strings.Contains(cfg, "server.5") || !strings.Contains(cfg, "server.4") {
 			t.Errorf("%s has\n%s", name, cfg)
@@ -74,9 +71,7 @@ func TestRemoveIsRefused(t *testing.T) {
 	}
 	f = runFakes(t, 3)
 	f["zk4"] = newFakeHost(t, "zk4", true)
-	if _, err := planRemove(t, f, 4, "zk3"); err == nil || !strings.Contains(err.Error(), "not installed yet: zk4") {
-		t.Errorf("zk4 is new: %v", err)
-	}
+	mustFail(t, errOf(planRemove(t, f, 4, "zk3")), "not installed yet: zk4")
 }
 
 // cutOff plans a change of hosts in memory that fail after n changes. It applies the plan, and reports whether all of it

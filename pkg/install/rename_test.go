@@ -30,7 +30,7 @@ func TestRenameByHand(t *testing.T) {
 			h := newFakeHost(t, "zk1", systemd)
 			before := remoteInventory(t, "")
 			s := fakeSession(t, h, before, nil)
-			mustApply(t, s, mustPlan(t, s))
+			applyAll(t, s)
 			h.write("5")
 			after := renamed(before, "zk1", "a")
 			connect, _ := cutAfter(cut, h.connect)
@@ -42,10 +42,8 @@ func TestRenameByHand(t *testing.T) {
 				t.Errorf("the plan is\n%s", steps)
 			}
 			s = fakeSession(t, h, after, nil)
-			mustApply(t, s, mustPlan(t, s))
-			if again := mustPlan(t, fakeSession(t, h, after, nil)); !again.Empty() {
-				t.Errorf("cut after %d changes: a third run would %q", cut, lines(again))
-			}
+			applyAll(t, s)
+			mustBeInstalled(t, fakeSession(t, h, after, nil), cut)
 			delete(h.files, HistoryFile(s.Servers()[0]))                   // it has the former name
 			delete(h.files, record.File(record.SystemDir, s.EnsembleID())) // and so has the first revision
 			// Links of an init script whose file is gone do nothing.
@@ -66,7 +64,7 @@ func TestUninstallAfterRename(t *testing.T) {
 	h := newFakeHost(t, "zk1", true)
 	before := remoteInventory(t, "")
 	s := fakeSession(t, h, before, nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	s = fakeSession(t, h, renamed(before, "zk1", "a"), nil)
 	plan, err := s.PlanUninstall(t.Context(), true)
 	must(t, err)
@@ -82,8 +80,7 @@ func TestRenameMovesData(t *testing.T) {
 	h := newFakeHost(t, "zk1", true)
 	h.mkdir("/srv")
 	before := remoteInventory(t, "paths: {baseDir: '/srv/{name}', binary: /usr/local/bin/zkctl}\n")
-	s := fakeSession(t, h, before, nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, fakeSession(t, h, before, nil))
 	h.mkdir("/srv/zk1/zkdata/version-2")
 	h.files["/srv/zk1/zkdata/version-2/snapshot.5"] = &fakeFile{}
 	plan := mustPlan(t, fakeSession(t, h, renamed(before, "zk1", "a"), func(o *Options) { o.Renamed = map[string]string{"a": "zk1"} }))

@@ -57,9 +57,7 @@ func TestReplaceMachine(t *testing.T) {
 			!slices.Contains(steps, "start server zk2 (it is empty: it copies the data from the ensemble before it votes)") {
 			t.Errorf("away %v: %q", away, steps)
 		}
-		if _, err := c.Apply(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errOf(c.Apply(t.Context())))
 		if id := f["new"].files[fakeData+"/myid"].data; id != "2\n" {
 			t.Errorf("the new machine has id %q", id)
 		}
@@ -111,15 +109,11 @@ func TestReplaceDisk(t *testing.T) {
 	if len(c.Plan.Hosts) != 1 || !c.Plan.Hosts[0].Starts[0].Empty {
 		t.Errorf("the plan is %q", lines(c.Plan))
 	}
-	if _, err := c.Apply(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	must(t, errOf(c.Apply(t.Context())))
 	f["zk3"].mode = ""
 	f["zk3"].lose(t)
 	f["zk2"] = newFakeHost(t, "zk2", true)
-	if _, err := planReplace(t, f, inv, inv, "zk2"); err == nil || !strings.Contains(err.Error(), "2 of 3 voters must serve, and zk3 does not") {
-		t.Errorf("without a majority: %v", err)
-	}
+	mustFail(t, errOf(planReplace(t, f, inv, inv, "zk2")), "2 of 3 voters must serve, and zk3 does not")
 	delete(f, "zk2")
 	if _, err := planReplace(t, f, inv, inv, "zk2"); err == nil || !strings.Contains(problem.Remedy(err), "--address") {
 		t.Errorf("without its machine: %v", err)
@@ -132,9 +126,7 @@ func TestFormerServerStillRuns(t *testing.T) {
 	for _, knock := range []string{"open", "refused"} {
 		f["zk1"].knock = knock
 		s := f.session(t, f.inventory(t, 2), nil)
-		if _, err := s.look(t.Context(), nil); err != nil {
-			t.Fatal(err)
-		}
+		must(t, errOf(s.look(t.Context(), nil)))
 		out, err := s.preflightOnly(t, 0, "former servers")
 		must(t, err)
 		if found := len(out) == 1 && out[0].Detail == "server 3 at 127.0.0.1:31 is not in the inventory any more, and still runs"; found != (knock == "open") {

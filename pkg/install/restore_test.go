@@ -46,15 +46,11 @@ func TestRestoreOnMajority(t *testing.T) {
 	act(StartServers, "zk1", "zk2") // a majority can serve without zk3
 	for _, name := range []string{"zk1", "zk2"} {
 		waitServing(t, serverOf(t, inv, name))
-		if !hasZnode(t, serverOf(t, inv, name), "/kept") {
-			t.Errorf("%s does not have the restored data", name)
-		}
+		mustHaveZnode(t, serverOf(t, inv, name), "/kept")
 	}
 	act(StartServers)
 	waitServing(t, serverOf(t, inv, "zk3"))
-	if !hasZnode(t, serverOf(t, inv, "zk3"), "/kept") {
-		t.Error("zk3 did not copy the restored data")
-	}
+	mustHaveZnode(t, serverOf(t, inv, "zk3"), "/kept")
 	mustBeHealthy(t, inv)
 }
 
@@ -67,8 +63,7 @@ func waitServing(t *testing.T, v inventory.Server) {
 
 // After an interrupted restore, the verdict names the server that a start would refuse.
 func TestVerdictAfterPartOfRestore(t *testing.T) {
-	f := newFakes(t, 3)
-	installFakes(t, f, 3)
+	f := installedFakes(t, 3)
 	for name, history := range map[string]string{"zk1": "7", "zk2": "5", "zk3": "5"} {
 		f[name].write("100000001")
 		f[name].files[fakeData+"/version-2/zkctl.origin"] = &fakeFile{data: "database " + history + "\n"}

@@ -92,9 +92,7 @@ func TestStepsFollowTheInventory(t *testing.T) {
 				t.Errorf("%s: plan is\n%s\nwithout %q", tc.name, got, tc.want)
 			}
 			mustApply(t, s, plan)
-			if again := mustPlan(t, fakeSession(t, h, inv, nil)); !again.Empty() {
-				t.Errorf("%s: a second run would %s", tc.name, lines(again))
-			}
+			mustBeInstalled(t, fakeSession(t, h, inv, nil), tc.name)
 		}
 	})
 }

@@ -11,8 +11,7 @@ import (
 
 // The directory of another ensemble's log is refused. If two ensembles share one already, its files are not deleted.
 func TestLogsOfAnotherEnsemble(t *testing.T) {
-	f := newFakes(t, 1)
-	installFakes(t, f, 1)
+	f := installedFakes(t, 1)
 	second := func(logDir string) *inventory.Inventory {
 		return parse(t, fmt.Sprintf("name: second\npaths: {baseDir: /srv/zk, logDir: %s}\n"+
 			"hosts: [{name: zk1, address: 127.0.0.1, ssh: {address: host1}, ports: {client: 20, quorum: 21, election: 22}}]\n", logDir))
@@ -23,7 +22,7 @@ func TestLogsOfAnotherEnsemble(t *testing.T) {
 	}
 
 	s := f.session(t, second("/srv/log"), nil)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, s)
 	for _, file := range f["zk1"].files {
 		file.data = strings.ReplaceAll(file.data, "/srv/log", "/var/log/zkctl")
 	}

@@ -29,8 +29,7 @@ const fakeBinary = "/usr/local/bin/zkctl"
 // fakeWith returns a host on which a zkctl of that version was installed.
 func fakeWith(t *testing.T, version string) *fakeHost {
 	h := newFakeHost(t, "zk1", false)
-	s := withBinary(t, h, version)
-	mustApply(t, s, mustPlan(t, s))
+	applyAll(t, withBinary(t, h, version))
 	return h
 }
 
@@ -83,9 +82,7 @@ func TestUnfitProgram(t *testing.T) {
 	h.files["/var/lib/zkctl/zkdata/version-2/zkctl.format"] = &fakeFile{data: "2\nzkctl 0\n"}
 	s := withBinary(t, h, newer)
 	s.opts.AllowDowngrade = true
-	if _, err := s.Plan(t.Context()); err == nil || !strings.Contains(err.Error(), "cannot read the data, which a newer zkctl wrote (format 2)") {
-		t.Errorf("data of a newer format: %v", err)
-	}
+	mustFail(t, errOf(s.Plan(t.Context())), "cannot read the data, which a newer zkctl wrote (format 2)")
 }
 
 // An upgrade and a rollback may be interrupted after any change. The same command completes them, and then a rollback
@@ -97,7 +94,7 @@ func TestUpgradeInterrupted(t *testing.T) {
 		for cut := 0; ; cut++ {
 			h := fresh()
 			s := withBinary(t, h, older)
-			mustApply(t, s, mustPlan(t, s))
+			applyAll(t, s)
 			whole := true
 			for _, step := range []struct {
 				plan planFunc
@@ -226,9 +223,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 
 	broken := wrapped(t, `{"version": "v9.9.10"}`, true)
 	_, leader, err = u.run(broken, (*Session).PlanUpgrade)
-	if err == nil || !strings.Contains(err.Error(), "this build is broken") {
-		t.Errorf("upgrade to a broken version: %v", err)
-	}
+	mustFail(t, err, "this build is broken")
 	if len(u.restarted) != 1 || u.restarted[0] == leader || len(u.have(next)) != 3 {
 		t.Errorf("%s restarted, while %s led; %s have the broken version", u.restarted, leader, u.have(broken))
 	}

@@ -29,8 +29,7 @@ func TestOldServer(t *testing.T) {
 	target := Target{Address: s.host, Port: s.portNumber()}
 	text := "Host 127.*\n HostKeyAlgorithms +ssh-rsa\n KexAlgorithms ^diffie-hellman-*-sha1\n Ciphers aes128-cbc,none-of-ours\n"
 	must(t, os.WriteFile(config, []byte(text), 0o600))
-	_, err = c.dial(t, target)
-	must(t, err)
+	c.mustDial(t, target)
 	must(t, os.WriteFile(config, nil, 0o600))
 	if _, err = c.dial(t, target); !errors.As(err, new(*ssh.AlgorithmNegotiationError)) || !strings.Contains(problem.Remedy(err), "+ssh-rsa") {
 		t.Errorf("without the config: %v", err)

@@ -61,8 +61,7 @@ func TestPassphraseOnlyWhenTheKeyIsWanted(t *testing.T) {
 	c.opts.Prompter = ask
 	s := startSSHD(t, []ssh.PublicKey{right.PublicKey()})
 	c.know(t, s.known(ssh.KeyAlgoED25519))
-	_, err := c.dial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/other", "~/.ssh/right"}})
-	must(t, err)
+	c.mustDial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/other", "~/.ssh/right"}})
 	if len(ask.asked) != 2 || !strings.HasSuffix(ask.asked[0].File, "/right") || ask.asked[1].Attempt != 2 {
 		t.Errorf("asked %+v", ask.asked)
 	}
@@ -95,16 +94,13 @@ func TestOldPEM(t *testing.T) {
 	c.know(t, s.known(ssh.KeyAlgoED25519))
 	ask := &fakePrompter{answers: map[QuestionKind][]string{Passphrase: {"secret"}}}
 	c.opts.Prompter = ask
-	_, err := c.dial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{file}})
-	must(t, err)
+	c.mustDial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{file}})
 	// After a wrong passphrase, the other keys are still tried. If an earlier key is accepted, no passphrase is
 	// requested.
 	ask.answers[Passphrase] = []string{"wrong"}
-	_, err = c.dial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{file, "~/.ssh/id_ed25519"}})
-	must(t, err)
+	c.mustDial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{file, "~/.ssh/id_ed25519"}})
 	n := ask.count()
-	_, err = c.dial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/id_ed25519", file}})
-	must(t, err)
+	c.mustDial(t, Target{Address: s.host, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/id_ed25519", file}})
 	if ask.count() != n {
 		t.Error("a passphrase was asked for in vain")
 	}
@@ -164,8 +160,7 @@ func TestAgent(t *testing.T) {
 	s := startSSHD(t, []ssh.PublicKey{signer.PublicKey()})
 	c.know(t, s.known(ssh.KeyAlgoED25519))
 	target := Target{Address: s.host, Port: s.portNumber()}
-	_, err := c.dial(t, target)
-	must(t, err)
+	c.mustDial(t, target)
 
 	config := filepath.Join(c.home, ".ssh", "config")
 	c.opts.ConfigFiles = []string{config}
@@ -176,8 +171,7 @@ func TestAgent(t *testing.T) {
 	// A public key file selects the agent's key.
 	must(t, os.WriteFile(filepath.Join(c.home, ".ssh", "picked.pub"), ssh.MarshalAuthorizedKey(signer.PublicKey()), 0o600))
 	must(t, os.WriteFile(config, []byte("IdentitiesOnly yes\nIdentityFile ~/.ssh/picked\n"), 0o600))
-	_, err = c.dial(t, target)
-	must(t, err)
+	c.mustDial(t, target)
 
 	c.opts.AgentSocket = filepath.Join(c.home, "nowhere")
 	if _, err := c.dial(t, target); !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "agent: ") {
@@ -206,8 +200,7 @@ func TestPassword(t *testing.T) {
 	if _, err := h.Run(testContext(t), Command{Argv: []string{"true"}}); err != nil {
 		t.Error(err)
 	}
-	_, err = c.dial(t, Target{Name: "zk2", Address: two.host, Port: number(two.port), User: "ops"})
-	must(t, err)
+	c.mustDial(t, Target{Name: "zk2", Address: two.host, Port: number(two.port), User: "ops"})
 	if n := ask.count(); n != 2 {
 		t.Errorf("asked %d times for two hosts, want 2: one wrong, one right", n)
 	}
@@ -243,8 +236,7 @@ func TestKeyboardInteractive(t *testing.T) {
 	c.know(t, s.known())
 	ask := &fakePrompter{answers: map[QuestionKind][]string{LoginPassword: {"pw"}, Challenge: {"123"}}}
 	c.opts.Prompter = ask
-	_, err := c.dial(t, Target{Name: "zk1", Address: s.host, Port: number(s.port), User: "ops"})
-	must(t, err)
+	c.mustDial(t, Target{Name: "zk1", Address: s.host, Port: number(s.port), User: "ops"})
 	if q := ask.asked[1]; !q.Echo || strings.Contains(q.Text, "\x1b") {
 		t.Errorf("question %+v", q)
 	}

@@ -116,8 +116,7 @@ func TestUserCertificate(t *testing.T) {
 			if strings.HasPrefix(tt.name, "CertificateFile") {
 				target.Address = "ops"
 			}
-			_, err := c.dial(t, target)
-			must(t, err)
+			c.mustDial(t, target)
 			if ask.count() != tt.asked {
 				t.Errorf("asked %d times, want %d", ask.count(), tt.asked)
 			}

@@ -91,8 +91,7 @@ func TestChangedHostKey(t *testing.T) {
 			if out, err := exec.Command("/bin/sh", "-c", command).CombinedOutput(); err != nil {
 				t.Fatalf("%s: %v\n%s", command, err, out)
 			}
-			_, err := c.dial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber()})
-			must(t, err)
+			c.mustDial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber()})
 		}
 	}
 }
@@ -142,8 +141,7 @@ func TestAcceptNewInParallel(t *testing.T) {
 		t.Errorf("mode %v", fi.Mode())
 	}
 	// StrictHostKeyChecking yes in the config has priority over AcceptNewHostKeys.
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("StrictHostKeyChecking yes\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "StrictHostKeyChecking yes\n", 0o600)
 	c.opts.ConfigFiles, c.opts.KnownHosts = []string{config}, []string{filepath.Join(c.home, "fresh", "known_hosts")}
 	if _, err := c.dial(t, Target{Address: s.host, Port: s.portNumber()}); !errors.Is(err, ErrHostKeyUnknown) {
 		t.Errorf("StrictHostKeyChecking yes: %v", err)
@@ -173,8 +171,7 @@ func TestHostCertificate(t *testing.T) {
 	authority := "@cert-authority 127.0.0.* " + string(ssh.MarshalAuthorizedKey(ca.PublicKey()))
 	target := Target{Address: s.host, Port: s.portNumber()}
 	c.know(t, authority)
-	_, err = c.dial(t, target)
-	must(t, err)
+	c.mustDial(t, target)
 	c.know(t, authority, "@revoked * "+string(ssh.MarshalAuthorizedKey(signer.PublicKey())))
 	if _, err = c.dial(t, target); !errors.Is(err, ErrHostKeyRevoked) {
 		t.Errorf("revoked: %v", err)
@@ -237,8 +234,7 @@ Host zk*
 
 func TestDialErrors(t *testing.T) {
 	c := newClient(t)
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("Host loop\n ProxyJump loop2\nHost loop2\n ProxyJump loop\nHost cmd\n ProxyCommand sh -c 'echo no way to %h >&2; exit 3'\nHost bad\n Port none\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "Host loop\n ProxyJump loop2\nHost loop2\n ProxyJump loop\nHost cmd\n ProxyCommand sh -c 'echo no way to %h >&2; exit 3'\nHost bad\n Port none\n", 0o600)
 	c.opts.ConfigFiles = []string{config}
 	quiet, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections but sends nothing
 	must(t, err)
@@ -309,8 +305,7 @@ func TestUploadCut(t *testing.T) {
 	c.know(t, fmt.Sprintf("[%s]:%s %s", w.host, w.port, ssh.MarshalAuthorizedKey(s.hostKeys[ssh.KeyAlgoED25519].PublicKey())))
 	h, err := c.dial(t, Target{Name: "zk1", Address: w.host, Port: number(w.port)})
 	must(t, err)
-	p := filepath.Join(t.TempDir(), "zkctl")
-	must(t, os.WriteFile(p, []byte("old"), 0o755))
+	p := testutil.WriteFile(t, filepath.Join(t.TempDir(), "zkctl"), "old", 0o755)
 	data := noise(30 << 20)
 	err = h.Upload(testContext(t), p, Source{Reader: strings.NewReader(string(data)), Size: int64(len(data))}, FileMeta{Mode: 0o755},
 		func(n int64) {

@@ -23,8 +23,7 @@ func codeHost(t *testing.T, ask Prompter, sshd, sudoers string, modules ...strin
 		need.Installed(t, errors.New("no pam_google_authenticator.so"), "libpam-google-authenticator")
 	}
 	dir := t.TempDir()
-	codes := filepath.Join(dir, "codes")
-	must(t, os.WriteFile(codes, []byte("JBSWY3DPEHPK3PXP\n\" TOTP_AUTH\n11111111\n22222222\n33333333\n"), 0o400))
+	codes := testutil.WriteFile(t, filepath.Join(dir, "codes"), "JBSWY3DPEHPK3PXP\n\" TOTP_AUTH\n11111111\n22222222\n33333333\n", 0o400)
 	pam := strings.NewReplacer("PASSWORD", "auth required pam_unix.so\n", "CODE", "auth required pam_google_authenticator.so secret="+codes+" user=root\n").
 		Replace(strings.Join(modules, "")) + "account required pam_permit.so\nsession required pam_permit.so\n"
 	// The password is "s3cret word".
@@ -41,8 +40,7 @@ func codeHost(t *testing.T, ask Prompter, sshd, sudoers string, modules ...strin
 	must(t, os.Chmod(filepath.Dir(s.dir), 0o755)) // the user ops must be able to read authorized_keys
 	must(t, os.Chmod(filepath.Join(s.dir, "authorized_keys"), 0o644))
 	c.know(t, s.known(ssh.KeyAlgoED25519))
-	h, err := c.dial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber(), User: "ops"})
-	must(t, err)
+	h := c.mustDial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber(), User: "ops"})
 	return h
 }
 

@@ -64,8 +64,7 @@ func TestOutputAfterExitStatus(t *testing.T) {
 			wires <- w
 			c.opts.KeepAlive, c.opts.Patience = drainPause, longStall
 			c.know(t, fmt.Sprintf("[%s]:%s %s", w.host, w.port, ssh.MarshalAuthorizedKey(s.key.PublicKey())))
-			h, err := c.dial(t, Target{Address: w.host, Port: number(w.port)})
-			must(t, err)
+			h := c.mustDial(t, Target{Address: w.host, Port: number(w.port)})
 			res, err := h.Run(testContext(t), Command{Argv: []string{"echo", "one|two"}})
 			if !errors.Is(err, x.want) || err == nil && string(res.Stdout) != "onetwo\n" {
 				t.Errorf("Run = %q, %v; want %v", res.Stdout, err, x.want)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
 )
 
@@ -19,8 +20,7 @@ func withFiles(t *testing.T, files map[string]string) []string {
 		`while [ "$1" != -- ]; do mount --bind "$1" "$2" || exit; shift 2; done; shift; exec "$@"`, "sh"}
 	dir := t.TempDir()
 	for p, content := range files {
-		file := filepath.Join(dir, strconv.Itoa(len(by)))
-		must(t, os.WriteFile(file, []byte(content), 0o644))
+		file := testutil.WriteFile(t, filepath.Join(dir, strconv.Itoa(len(by))), content, 0o644)
 		if _, err := os.Stat(p); err != nil {
 			t.Fatalf("%s is not there to be replaced", p)
 		}

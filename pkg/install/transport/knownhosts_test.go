@@ -116,8 +116,7 @@ func TestKnownHostsEncodings(t *testing.T) {
 		}
 	}
 	// It also names settings with which ssh would accept the key.
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("VerifyHostKeyDNS yes\nNoHostAuthenticationForLocalhost no\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "VerifyHostKeyDNS yes\nNoHostAuthenticationForLocalhost no\n", 0o600)
 	c.opts.ConfigFiles = []string{config}
 	if _, err := c.dial(t, target); !strings.Contains(problem.Remedy(err), "verifyhostkeydns ("+config+":1)") || strings.Contains(problem.Remedy(err), "nohost") {
 		t.Errorf("%v\n%s", err, problem.Remedy(err))
@@ -170,6 +169,5 @@ func TestKnownHostsWrittenMeanwhile(t *testing.T) {
 			wg.Go(func() { w.relay(b, a) })
 		}
 	})
-	_, err = c.dial(t, Target{Address: host, Port: number(port)})
-	must(t, err)
+	c.mustDial(t, Target{Address: host, Port: number(port)})
 }

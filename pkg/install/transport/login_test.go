@@ -102,8 +102,7 @@ func TestLoginGraceTime(t *testing.T) {
 				})
 				return "secret", nil
 			})
-			_, err := c.dial(t, Target{Address: address, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/locked"}})
-			must(t, err)
+			c.mustDial(t, Target{Address: address, Port: s.portNumber(), IdentityFiles: []string{"~/.ssh/locked"}})
 			if asked != 1 {
 				t.Errorf("asked %d times", asked)
 			}
@@ -136,19 +135,16 @@ func TestPrivateKeyThatCannotBeRead(t *testing.T) {
 	signer := writeKey(t, filepath.Join(c.home, "k"), held, "")
 	s := startSSHD(t, []ssh.PublicKey{signer.PublicKey()})
 	c.know(t, s.known(ssh.KeyAlgoED25519))
-	file := filepath.Join(c.home, ".ssh", "id_ed25519_sk")
-	must(t, os.WriteFile(file, []byte("PuTTY-User-Key-File-3: ssh-ed25519\n"), 0o600))
+	file := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "id_ed25519_sk"), "PuTTY-User-Key-File-3: ssh-ed25519\n", 0o600)
 	must(t, os.WriteFile(file+".pub", ssh.MarshalAuthorizedKey(signer.PublicKey()), 0o600))
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("IdentitiesOnly yes\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "IdentitiesOnly yes\n", 0o600)
 	c.opts.ConfigFiles = []string{config}
 	target := Target{Address: s.host, Port: s.portNumber()}
 	if _, err := c.dial(t, target); !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), file+": zkctl cannot read this private key, and ssh-agent does not hold it") {
 		t.Errorf("without the agent: %v", err)
 	}
 	c.opts.AgentSocket = startAgent(t, held)
-	_, err := c.dial(t, target)
-	must(t, err)
+	c.mustDial(t, target)
 }
 
 // The error names authentication methods that ssh would use and zkctl does not support.
@@ -156,8 +152,7 @@ func TestKerberosIsNamed(t *testing.T) {
 	c := newClient(t)
 	s := startSSHD(t, nil, "GSSAPIAuthentication yes")
 	c.know(t, s.known(ssh.KeyAlgoED25519))
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("GSSAPIAuthentication yes\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "GSSAPIAuthentication yes\n", 0o600)
 	for _, files := range [][]string{{config}, nil} {
 		c.opts.ConfigFiles = files
 		_, err := c.dial(t, Target{Address: s.host, Port: s.portNumber()})
@@ -173,8 +168,7 @@ func TestAgentThatAsksTheUser(t *testing.T) {
 	const limit = 3 * time.Second
 	c := newClient(t)
 	asked, answered := filepath.Join(c.home, "asked"), filepath.Join(c.home, "answered")
-	program := filepath.Join(c.home, "askpass")
-	must(t, os.WriteFile(program, []byte(fmt.Sprintf("#!/bin/sh\n: >%s\nuntil [ -e %s ]; do sleep 0.05; done\necho yes\n", asked, answered)), 0o700))
+	program := testutil.WriteFile(t, filepath.Join(c.home, "askpass"), fmt.Sprintf("#!/bin/sh\n: >%s\nuntil [ -e %s ]; do sleep 0.05; done\necho yes\n", asked, answered), 0o700)
 	t.Setenv("SSH_ASKPASS", program)
 	t.Setenv("SSH_ASKPASS_REQUIRE", "force")
 	t.Setenv("DISPLAY", ":0")

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
@@ -79,8 +80,7 @@ func TestConfigAsSSHReadsIt(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("USER_OF_TEST", me(t))
-			file := filepath.Join(t.TempDir(), "config")
-			must(t, os.WriteFile(file, []byte(text), 0o600))
+			file := testutil.WriteFile(t, filepath.Join(t.TempDir(), "config"), text, 0o600)
 			for _, host := range []string{"zk1", "zk2", "ZK1"} {
 				out, err := exec.Command(program, "-G", "-F", file, host).Output()
 				must(t, err)
@@ -197,8 +197,7 @@ func TestConfigErrors(t *testing.T) {
 // An unknown keyword is not an error, because a newer ssh may support it. It is named if the connection fails.
 func TestConfigUnknownKeyword(t *testing.T) {
 	c := newClient(t)
-	config := filepath.Join(c.home, ".ssh", "config")
-	must(t, os.WriteFile(config, []byte("Host zk1\n HostNmae 127.0.0.1\n LocalCommand x\n BindInterface eth9\n HostbasedAuthentication no\nHostName 127.0.0.1\nPort "+strconv.Itoa(freeport.One(t))+"\n"), 0o600))
+	config := testutil.WriteFile(t, filepath.Join(c.home, ".ssh", "config"), "Host zk1\n HostNmae 127.0.0.1\n LocalCommand x\n BindInterface eth9\n HostbasedAuthentication no\nHostName 127.0.0.1\nPort "+strconv.Itoa(freeport.One(t))+"\n", 0o600)
 	c.opts.ConfigFiles = []string{config}
 	_, err := c.dial(t, Target{Address: "zk1"})
 	if do := problem.Remedy(err); !strings.Contains(do, "hostnmae ("+config+":2)") || !strings.Contains(do, "bindinterface ("+config+":4)") || strings.Contains(do, "localcommand") || strings.Contains(do, "hostbased") {

@@ -99,8 +99,7 @@ func TestNoSessions(t *testing.T) {
 func TestLargeFiles(t *testing.T) {
 	server := need.File(t, "/usr/lib/openssh/sftp-server", "openssh-sftp-server")
 	used := filepath.Join(t.TempDir(), "used")
-	noted := filepath.Join(t.TempDir(), "sftp")
-	must(t, os.WriteFile(noted, []byte("#!/bin/sh\necho >>"+used+"\nexec "+server+"\n"), 0o755))
+	noted := testutil.WriteFile(t, filepath.Join(t.TempDir(), "sftp"), "#!/bin/sh\necho >>"+used+"\nexec "+server+"\n", 0o755)
 	for _, subsystem := range []string{noted, server + " -R", server + " -P open,write,setstat", server + " -P setstat,remove", "/bin/false"} {
 		for _, sessions := range []string{"MaxSessions 1", "MaxSessions 10"} {
 			h, _ := connected(t, "Subsystem sftp "+subsystem, sessions)

@@ -103,8 +103,7 @@ func startSSHDBy(t *testing.T, by []string, keys []ssh.PublicKey, extra ...strin
 	for attempt := 0; ; attempt++ {
 		s.port = strconv.Itoa(freeport.One(t))
 		all := append(conf, "ListenAddress "+s.addr())
-		file := filepath.Join(dir, "sshd_config")
-		must(t, os.WriteFile(file, []byte(strings.Join(all, "\n")+"\n"), 0o600))
+		file := testutil.WriteFile(t, filepath.Join(dir, "sshd_config"), strings.Join(all, "\n")+"\n", 0o600)
 		argv := append(slices.Clone(by), sshd, "-D", "-e", "-f", file)
 		s.cmd = exec.Command(argv[0], argv[1:]...)
 		s.cmd.Stderr = s.log
@@ -225,8 +224,7 @@ func connected(t *testing.T, extra ...string) (Host, *sshServer) {
 	c := newClient(t)
 	s := startSSHD(t, []ssh.PublicKey{c.key.PublicKey()}, extra...)
 	c.know(t, s.known(ssh.KeyAlgoED25519))
-	h, err := c.dial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber()})
-	must(t, err)
+	h := c.mustDial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber()})
 	return h, s
 }
 
@@ -236,3 +234,10 @@ type endless struct{}
 func (endless) Read(b []byte) (int, error) { return len(b), nil }
 
 var _ io.Reader = endless{}
+
+func (c *client) mustDial(t *testing.T, to Target) Host {
+	t.Helper()
+	h, err := c.dial(t, to)
+	must(t, err)
+	return h
+}

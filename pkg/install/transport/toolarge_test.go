@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 func TestFilesBeyondLimits(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) string {
-		file := filepath.Join(dir, name)
-		must(t, os.WriteFile(file, []byte(text), 0o600))
+		file := testutil.WriteFile(t, filepath.Join(dir, name), text, 0o600)
 		return file
 	}
 	huge := write("huge", "")
