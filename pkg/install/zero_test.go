@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -49,7 +50,7 @@ func TestZeroOptions(t *testing.T) {
 
 // callInSession calls a method with these arguments after the context, or with zero values, and uses its result.
 func callInSession(w simWorld, m reflect.Method, args []any) (err error) {
-	ctx, cancel := context.WithCancel(route.WithNetwork(w.t.Context(), w.dial))
+	ctx, cancel := context.WithTimeout(route.WithNetwork(w.t.Context(), w.dial), 5*time.Second) // simulated; it ends the waits for servers
 	defer cancel()
 	o := Options{Inventory: w.inventory(w.setup), Connect: w.connect, SkipUnreachable: true}
 	if m.Name == "PlanMigration" && w.setup.has("apache") {
