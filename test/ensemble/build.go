@@ -5,7 +5,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/internal/cli"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/need"
 )
 

@@ -13,6 +13,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/internal/testutil/stored"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -20,7 +21,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/txn"
-	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // writeWrongTree gives a stopped server a wrong tree: a valid snapshot of its

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
-	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // In these tests, the numbers that an Ensemble takes are those of machines. The

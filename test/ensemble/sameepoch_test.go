@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/internal/cli"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 )
 
 // foundTwice lets an ensemble write, and then founds a new one on servers 1 and 2, which writes with

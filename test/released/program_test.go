@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/cli"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 )
 
 // zkctl runs the program under test and returns its output.

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/internal/testutil/targz"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }

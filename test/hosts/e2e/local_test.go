@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/freeport"
-	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // localUser is a user on this machine without root and SSH.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/cli"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 )
 
 // zkctl backup reads the files of a running Apache server, while clients write. Both Apache's server and zkctl start with

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/cli"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 )
 
 // Each command that gives up writes moves the zxids above all earlier ones, and Apache's servers read the result.

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/freeport"
-	"github.com/zkctl/zkctl/test/internal/cli"
 )
 
 // A demo is an installation of inventory/local.yaml with free ports, in a home directory of its own.
