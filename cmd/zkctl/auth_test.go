@@ -3,13 +3,13 @@ package main
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/need"
 )
@@ -26,17 +26,11 @@ func TestLocalServerWithLogins(t *testing.T) {
 	need.Integration(t)
 	testutil.Long(t, "a long test")
 	t.Parallel()
-	home, ports, exe := t.TempDir(), freeport.Many(t, 3), realZkctl(t)
+	home, ports := t.TempDir(), freeport.Many(t, 3)
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "MARK=" + home, "ZKCTL_INVENTORY=hosts.yaml"}
 	run := func(want int, line string) string {
 		t.Helper()
-		cmd := exec.Command(exe, strings.Fields(line)...)
-		cmd.Dir, cmd.Env = home, env
-		out, _ := cmd.CombinedOutput()
-		if got := cmd.ProcessState.ExitCode(); got != want {
-			t.Fatalf("zkctl %s: exit status %d, want %d\n%s", line, got, want, out)
-		}
-		return string(out)
+		return cli.Zkctl{Dir: home, Env: env}.Exits(t, want, strings.Fields(line)...).Out
 	}
 	open := fmt.Sprintf("name: logins%d\nconnection: local\npaths: {baseDir: ~/zk}\nconfig: {clientPortAddress: 127.0.0.1, preAllocSize: 64, admin.enableServer: false}\n"+
 		"hosts: [{name: zk1, address: 127.0.0.1, ports: {client: %[1]d, quorum: %d, election: %d}}]\n", ports[0], ports[1], ports[2])
