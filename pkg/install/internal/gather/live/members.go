@@ -10,8 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -156,10 +156,7 @@ func (pr *Prober) InMemory(v inventory.Server) *inMemory {
 // InMemoryOf returns the state of a server whose files are gone, or nil for any other server. If the server does not tell
 // its conditions over the network, it is asked on its host.
 func (pr *Prober) InMemoryOf(ctx context.Context, v inventory.Server, st fourletter.Status) *inMemory {
-	said := ""
-	if i := slices.IndexFunc(st.Conditions, func(c condition.Condition) bool { return c.Code == condition.FilesGone }); i >= 0 {
-		_, said = st.Conditions[i].Pair()
-	}
+	gone := lists.First(st.Conditions, func(c condition.Condition) bool { return c.Code == condition.FilesGone })
 	mute := st.State == fourletter.Unreachable && pr.State.Found[v.Name].Runs || st.State != fourletter.Serving && st.EnviErr != nil
 	if m := pr.Hosts.MachineOf(v.Name); mute && m != nil && m.Host != nil && !m.Installed(v).IsApache() {
 		var res transport.Result
@@ -167,16 +164,29 @@ func (pr *Prober) InMemoryOf(ctx context.Context, v inventory.Server, st fourlet
 			cmd.Reads = true
 			res, _ = m.Host.Run(ctx, cmd) // without an answer, nothing is known
 		}
-		_, said, _ = strings.Cut(string(res.Stdout), "Condition: "+string(condition.FilesGone))
+		gone = filesGoneIn(string(res.Stdout))
 	}
-	if said == "" {
+	if gone.Code == "" {
 		return nil
 	}
-	found := &inMemory{OtherDisk: strings.Contains(said, "--new-disk")}
-	if match := zxidInMemory.FindStringSubmatch(said); match != nil {
+	found := &inMemory{OtherDisk: gone.Cause == condition.OtherDisk}
+	if match := zxidInMemory.FindStringSubmatch(gone.Text); match != nil {
 		found.Zxid, _ = strconv.ParseInt(match[1], 16, 64) // it has only such digits
 	}
 	return found
+}
+
+var filesGoneLines = regexp.MustCompile(`(?m)^Condition: ` + string(condition.FilesGone) + ` \(\w+\): (.*)(?:\n  try: (.*))?`)
+
+// filesGoneIn returns the condition FilesGone in the output of zkctl server status, or the zero value. That command prints no
+// cause, so it is found as for a server that sends none.
+func filesGoneIn(output string) condition.Condition {
+	m := filesGoneLines.FindStringSubmatch(output)
+	if m == nil {
+		return condition.Condition{}
+	}
+	c, _ := condition.Parse(condition.Condition{Code: condition.FilesGone, Gravity: condition.Error, Text: m[1], Do: m[2]}.Pair()) // the key is valid
+	return c
 }
 
 // CommandFor returns a zkctl command for a running server, with its zoo.cfg as the last argument. The command needs

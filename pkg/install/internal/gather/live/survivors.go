@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -44,7 +43,7 @@ func (r *SurvivorSearch) Survivors(ctx context.Context, readLogs bool) ([]recove
 			all[i].Answers = r.Status(ctx, r.Hosts.Servers[i]).State != fourletter.Unreachable
 		} else if f.Runs && !f.Serves {
 			all[i].Outdated = slices.ContainsFunc(r.Status(ctx, r.Hosts.Servers[i]).Conditions, func(c condition.Condition) bool {
-				return c.Code == condition.KeptOut && strings.HasPrefix(c.Do, condition.StopDuplicate) // released servers have no code for this cause
+				return c.Cause == condition.SameID || c.Cause == condition.OlderCopy
 			})
 		}
 	}
