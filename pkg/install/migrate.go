@@ -134,7 +134,7 @@ func (s *Session) checkMigrants(ctx context.Context, mg *migrate.Migrator) (foun
 		found = []Finding{}
 		for _, m := range s.hosts.Machines {
 			if mg.HandsOver(m) {
-				found = append(found, findingsOf(preflight.Machine(s.inputs(), m, "platform", "rights", "service manager", "schedule", "configuration", "open files", "directories", "disk", "address"))...)
+				found = append(found, findingsOf(preflight.Migrant(s.inputs(), m))...)
 			}
 		}
 	})

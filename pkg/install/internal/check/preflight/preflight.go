@@ -48,27 +48,32 @@ type hostCheck struct {
 	look func(*inspector)
 }
 
-const idsCheck, networkCheck = "ids", "network"
+// The names of the checks that are also chosen one by one.
+const (
+	platformCheck, rightsCheck, managerCheck, scheduleCheck  = "platform", "rights", "service manager", "schedule"
+	configCheck, openFilesCheck, directoriesCheck, diskCheck = "configuration", "open files", "directories", "disk"
+	addressCheck, idsCheck, networkCheck                     = "address", "ids", "network"
+)
 
 func checks() []hostCheck {
 	return []hostCheck{
-		{"platform", (*inspector).platform},
-		{"rights", (*inspector).rights},
-		{"service manager", eachServer((*inspector).manager)},
-		{"schedule", eachServer((*inspector).schedule)},
-		{"configuration", eachServer((*inspector).configuration)},
-		{"open files", eachServer((*inspector).openFiles)},
+		{platformCheck, (*inspector).platform},
+		{rightsCheck, (*inspector).rights},
+		{managerCheck, eachServer((*inspector).manager)},
+		{scheduleCheck, eachServer((*inspector).schedule)},
+		{configCheck, eachServer((*inspector).configuration)},
+		{openFilesCheck, eachServer((*inspector).openFiles)},
 		{idsCheck, eachServer((*inspector).ids)},
-		{"directories", eachServer((*inspector).directories)},
+		{directoriesCheck, eachServer((*inspector).directories)},
 		{"certificates", eachServer((*inspector).certificates)},
 		{"logins", (*inspector).logins},
 		{"git", (*inspector).secretsInGit},
 		{"files", eachServer((*inspector).files)},
-		{"disk", (*inspector).disk},
+		{diskCheck, (*inspector).disk},
 		{"room to move", eachServer((*inspector).room)},
 		{"ports", eachServer((*inspector).ports)},
 		{"other ZooKeeper", (*inspector).foreign},
-		{"address", (*inspector).address},
+		{addressCheck, (*inspector).address},
 		{networkCheck, func(i *inspector) { i.reach(i.Hosts.Servers) }},
 		{"membership", (*inspector).membership},
 		{"former servers", (*inspector).former},
@@ -339,6 +344,11 @@ func Machine(in plan.Inputs, m *gather.Machine, names ...string) []Finding {
 	return i.out
 }
 
+// Migrant makes those checks of a machine that hold while the old server has the ports and the files.
+func Migrant(in plan.Inputs, m *gather.Machine) []Finding {
+	return Machine(in, m, platformCheck, rightsCheck, managerCheck, scheduleCheck, configCheck, openFilesCheck, directoriesCheck, diskCheck, addressCheck)
+}
+
 // All makes the checks of an installation. A machine that cannot be checked has no findings, and makes the pass fail.
 func All(in plan.Inputs) (all []Finding) {
 	var errs []error
@@ -354,7 +364,7 @@ func All(in plan.Inputs) (all []Finding) {
 			own := *m
 			switch own.Servers = spec.OfZkctl(m.Servers); len(own.Servers) {
 			case 0: // Apache's servers need only the program and the purge
-				i.out = Machine(in, m, "platform", "schedule")
+				i.out = Machine(in, m, platformCheck, scheduleCheck)
 			case len(m.Servers):
 				i.out = Machine(in, m)
 			default:
