@@ -13,7 +13,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -55,11 +54,10 @@ type Leftover struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, Backup: o.Backup, BackupTo: o.BackupTo, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
 	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, apachemigrate.RefusedKey)
-	steps := mg.ForwardSteps()
 	if o.Back {
-		mg.To, steps = inventory.EngineApache, mg.BackSteps()
+		mg.To = inventory.EngineApache
 	}
 	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
 	s.opts.Edit = nil // Record makes it, server by server
@@ -77,8 +75,7 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	if s.opts.Binary == nil && !o.Back && slices.ContainsFunc(mg.Actions(), apachemigrate.Action.HandsOver) {
 		return out, spec.ErrNoBinary
 	}
-	p, err := s.plan(ctx, ops.Job{Steps: steps, Mode: spec.Mode{Migrates: true}})
-	p.of.Migration = &mg.Migrants
+	p, err := s.plan(ctx, mg.Job())
 	settings := mg.Settings()
 	for _, st := range settings {
 		out.Settings = append(out.Settings, OldSetting{Key: st.Key, Value: st.Value, Source: st.Source, Servers: st.Servers, Fate: string(st.Fate),
@@ -94,9 +91,6 @@ func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migrat
 	out.Checks = append(out.Checks, findingsOf(doubts)...)
 	if err = errors.Join(err, FailedChecks(out.Checks), apachemigrate.CheckAccepted(settings, others...)); err != nil {
 		return out, err
-	}
-	if o.Backup != nil && p.of.RestartsAny() && len(s.state.Serving) > 0 { // an interrupted run may have left too few servers for a backup
-		p.Here = append(p.Here, changeView(plan.Change{Step: "backup", What: "back up the data to " + o.BackupTo + ", and verify the backup", Apply: action.Call(o.Backup)}))
 	}
 	p.Notes = slices.Concat(p.Notes, mg.Effects(s.hosts.Servers), mg.Notes())
 	out.Plan = p

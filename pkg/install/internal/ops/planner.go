@@ -34,6 +34,8 @@ type Step struct {
 type Job struct {
 	Steps []Step
 	Asks  []safety.Kind
+	// Complete adds what belongs to no single machine, after all steps and before the rules. It may be nil.
+	Complete func(plan.Inputs, *plan.Plan)
 	spec.Mode
 }
 
@@ -88,6 +90,9 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 	}
 	if out.Then = later(in.Hosts.Machines, out.Hosts); !in.Fail(errors.Join(errs...)) && out.Job.Has(spec.CertificateStep) {
 		out.Here, out.Notes = certs.ChangesHere(in.Opts.Edit, j.RenewAll), certs.Notes
+	}
+	if j.Complete != nil {
+		j.Complete(in, &out)
 	}
 	return out
 }

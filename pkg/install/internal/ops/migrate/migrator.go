@@ -3,6 +3,7 @@ package migrate
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 
@@ -20,8 +21,10 @@ import (
 // A Migrator has what the plan of a migration knows beyond a session.
 type Migrator struct {
 	plan.Migrants
-	Back     bool // this and the next two are those of install.MigrationOptions
+	Back     bool // this and the next four are those of install.MigrationOptions
 	Accept   []string
+	Backup   func(context.Context) error
+	BackupTo string
 	Record   func(server string, engine inventory.Engine) error
 	all      []*plan.Migrant // Servers in inventory order
 	outdated map[string]bool // servers whose engine in the user's file is not the new one

@@ -24,8 +24,25 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
-// ForwardSteps returns the steps from Apache ZooKeeper to zkctl's server. None before "start" disturbs the old server.
-func (mg *Migrator) ForwardSteps() []ops.Step {
+// Job returns the operation that gives the chosen servers the engine To.
+func (mg *Migrator) Job() ops.Job {
+	j := ops.Job{Steps: mg.forwardSteps(), Complete: mg.complete, Mode: spec.Mode{Migrates: true}}
+	if mg.Back {
+		j.Steps = mg.backSteps()
+	}
+	return j
+}
+
+// complete adds the migrants to a plan, and the backup if a running server is replaced.
+func (mg *Migrator) complete(in plan.Inputs, p *plan.Plan) {
+	p.Migration = &mg.Migrants
+	if mg.Backup != nil && p.RestartsAny() && len(in.State.Serving) > 0 { // an interrupted run may have left too few servers for a backup
+		p.Here = append(p.Here, plan.Change{Step: "backup", What: "back up the data to " + mg.BackupTo + ", and verify the backup", Apply: action.Call(mg.Backup)})
+	}
+}
+
+// forwardSteps returns the steps from Apache ZooKeeper to zkctl's server. None before "start" disturbs the old server.
+func (mg *Migrator) forwardSteps() []ops.Step {
 	machine := func(do func(*ops.Planner)) func(*ops.Planner) {
 		return func(p *ops.Planner) {
 			if mg.HandsOver(p.Machine) {
@@ -65,8 +82,8 @@ func (mg *Migrator) ForwardSteps() []ops.Step {
 	}
 }
 
-// BackSteps returns the steps from zkctl's server to Apache ZooKeeper.
-func (mg *Migrator) BackSteps() []ops.Step {
+// backSteps returns the steps from zkctl's server to Apache ZooKeeper.
+func (mg *Migrator) backSteps() []ops.Step {
 	return []ops.Step{
 		{Name: spec.ConfigurationStep, Plan: mg.before(mg.returnFiles)},
 		{Name: "old server", Plan: mg.before(mg.retire(disable.Guarded))},

@@ -1,0 +1,32 @@
+package migrate
+
+import (
+	"context"
+	"testing"
+
+	"github.com/zkctl/zkctl/pkg/install/internal/facts"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+)
+
+// The job itself has the backup, so the rules see it.
+func TestJobHasTheBackup(t *testing.T) {
+	backup, serving := func(context.Context) error { return nil }, map[string]bool{"zk1": true}
+	for name, c := range map[string]struct {
+		backup  func(context.Context) error
+		restart bool
+		serving map[string]bool
+		want    int
+	}{
+		"a running server is replaced": {backup, true, serving, 1},
+		"none is wanted":               {nil, true, serving, 0},
+		"a server only starts":         {backup, false, serving, 0},
+		"no server serves":             {backup, true, nil, 0},
+	} {
+		mg := &Migrator{Backup: c.backup}
+		p := plan.Plan{Hosts: []plan.HostPlan{{Starts: []plan.Start{{Server: "zk1", Restart: c.restart}}}}}
+		mg.Job().Complete(plan.Inputs{State: &facts.Ensemble{Serving: c.serving}}, &p)
+		if len(p.Here) != c.want || p.Migration != &mg.Migrants {
+			t.Errorf("%s: %d changes on this machine, want %d; the migrants are %v", name, len(p.Here), c.want, p.Migration)
+		}
+	}
+}
