@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 )
 
@@ -47,8 +48,8 @@ func (l *losses) add(o *oldServer, s Setting, reason string) {
 		value, l.secrets = "SECRET", true
 	}
 	l.keys, l.lines = append(l.keys, s.Key), append(l.lines, s.Key+": "+scalar(value))
-	if !strings.Contains(strings.Join(l.reasons, "\n"), reason) {
-		l.reasons = append(l.reasons, reason)
+	if reason != "" {
+		l.reasons = lists.Add(l.reasons, reason)
 	}
 }
 
