@@ -69,7 +69,7 @@ func (s *Session) PlanLeader(ctx context.Context, to string) (LeaderMove, error)
 	if _, err := s.gate.Verdict(spec.Intent{}); err != nil {
 		return LeaderMove{}, err
 	}
-	servers, statuses := s.prober.Statuses(ctx)
+	servers, statuses := s.hosts.Servers, s.prober.Statuses(ctx)
 	move := LeaderMove{From: roll.Leader(servers, statuses)}
 	for i, v := range servers {
 		if statuses[i].State != fourletter.Serving {
@@ -109,7 +109,7 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	defer cancel()
 	end, leader, last := s.events.Begin(wait, PhaseVerify, "", "wait until "+move.To+" leads"), "", ""
 	err = s.prober.Until(wait, func() bool {
-		servers, statuses := s.prober.Statuses(wait)
+		servers, statuses := s.hosts.Servers, s.prober.Statuses(wait)
 		leader = roll.Leader(servers, statuses)
 		var missing []string
 		for i, v := range servers {

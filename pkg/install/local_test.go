@@ -110,7 +110,7 @@ func testRolling(t *testing.T, inv *inventory.Inventory) {
 			return
 		}
 		order = append(order, ev.Host)
-		_, statuses := s.prober.Statuses(t.Context())
+		statuses := s.prober.Statuses(t.Context())
 		for i, v := range s.Servers() {
 			if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 				t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)

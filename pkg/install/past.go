@@ -44,8 +44,8 @@ func (p *Past) Hosts(ctx context.Context) ([]past.Host, error) {
 	order := []string{fourletter.ModeLeader, fourletter.ModeObserver, fourletter.ModeFollower}
 	rank := make(map[string]int)
 	var hosts []past.Host
-	servers, statuses := p.files.Prober.Statuses(ctx)
-	for i, v := range servers {
+	statuses := p.files.Prober.Statuses(ctx)
+	for i, v := range p.files.Hosts.Servers {
 		if from, st := p.senders[v.Name], statuses[i]; from != nil {
 			rank[v.Name] = slices.Index(order, st.Role)
 			hosts = append(hosts, past.Host{Name: v.Name, Serving: st.State == fourletter.Serving && !st.ReadOnly, Applied: past.Zxid(st.Zxid), Stream: from.stream})

@@ -196,7 +196,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := cmp.Or(s.gate.AdmitLocked(ctx, spec.Intent{}), s.hosts.AdmitEngines(ctx, spec.Intent{})); err != nil {
 		return Reconfig{}, err
 	}
-	servers, statuses := s.prober.Statuses(ctx)
+	servers, statuses := s.hosts.Servers, s.prober.Statuses(ctx)
 	c, asked, err := s.prober.Client(ctx, spec.Credentials(creds))
 	if err != nil {
 		return Reconfig{}, err

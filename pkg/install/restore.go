@@ -85,8 +85,7 @@ func (s *Session) Held(ctx context.Context) Held {
 		h.Zxid = max(h.Zxid, uint64(f.Zxid))
 		h.New = h.New && f.Data != safety.Held
 	}
-	_, statuses := s.prober.Statuses(ctx)
-	for _, st := range statuses {
+	for _, st := range s.prober.Statuses(ctx) {
 		if st.State == fourletter.Serving {
 			h.Zxid, h.Znodes = max(h.Zxid, uint64(st.Zxid)), max(h.Znodes, st.NodeCount-1)
 		}

@@ -102,8 +102,7 @@ func (s *Session) CanServe() bool {
 // Status returns the current status of every server of the inventory.
 func (s *Session) Status(ctx context.Context) fourletter.Ensemble {
 	defer s.events.Quietly(PhasePlan, "", "ask the servers for their state")()
-	_, statuses := s.prober.Statuses(ctx)
-	statuses, _ = s.prober.ForClients(ctx, statuses) // the statuses have the errors
+	statuses, _ := s.prober.ForClients(ctx, s.prober.Statuses(ctx)) // the statuses have the errors
 	return fourletter.Evaluate(statuses, s.hosts.Voters())
 }
 

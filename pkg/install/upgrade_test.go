@@ -165,7 +165,7 @@ func (u *upgrades) Report(ev Event) {
 		return
 	}
 	u.restarted = append(u.restarted, ev.Host)
-	_, statuses := u.s.prober.Statuses(u.t.Context())
+	statuses := u.s.prober.Statuses(u.t.Context())
 	for i, v := range u.s.Servers() {
 		if v.Name != ev.Host && statuses[i].State != fourletter.Serving {
 			u.t.Errorf("%s restarts while %s is %s", ev.Host, v.Name, statuses[i].State)

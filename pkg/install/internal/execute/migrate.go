@@ -163,8 +163,8 @@ func (tc *treeCheck) serving(ctx context.Context, name string) (out []inventory.
 	missing := ""
 	err = tc.Prober.Until(ctx, func() bool {
 		out = nil
-		servers, statuses := tc.Prober.Statuses(ctx)
-		for i, v := range servers {
+		statuses := tc.Prober.Statuses(ctx)
+		for i, v := range tc.Hosts.Servers {
 			if statuses[i].State == fourletter.Serving {
 				out = append(out, v)
 			} else if v.Name == name || tc.State.Serving[v.Name] && statuses[i].State != fourletter.Unreachable {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
@@ -79,11 +78,6 @@ func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResul
 type rolled struct {
 	*Execution
 	*live.Prober
-}
-
-func (e rolled) Statuses(ctx context.Context) []fourletter.Status {
-	_, statuses := e.Prober.Statuses(ctx)
-	return statuses
 }
 
 func (e rolled) Wait(ctx context.Context, server, what string, is func() (string, bool)) error {

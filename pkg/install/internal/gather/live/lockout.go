@@ -76,8 +76,8 @@ func (lc LockoutCheck) present(v inventory.Server) inventory.Server {
 // look asks the servers that serve. It returns the clients that would be locked out, and all sessions that are connected.
 func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map[fourletter.SessionID]bool, err error) {
 	connected = make(map[fourletter.SessionID]bool)
-	servers, statuses := lc.Prober.Statuses(ctx)
-	for i, v := range servers {
+	statuses := lc.Prober.Statuses(ctx)
+	for i, v := range lc.Prober.Hosts.Servers {
 		change, reached := lc.Changes[v.Name]
 		now, closes := lc.Closing[v.Name]
 		if !reached && !closes || statuses[i].State != fourletter.Serving {
@@ -101,8 +101,8 @@ func (lc LockoutCheck) look(ctx context.Context) (out []LockedOut, connected map
 
 // sessions returns the sessions of the ensemble, or none if no server tells them.
 func (lc LockoutCheck) sessions(ctx context.Context) map[fourletter.SessionID]bool {
-	servers, statuses := lc.Prober.Statuses(ctx)
-	for i, v := range servers {
+	statuses := lc.Prober.Statuses(ctx)
+	for i, v := range lc.Prober.Hosts.Servers {
 		if statuses[i].State != fourletter.Serving {
 			continue
 		}

@@ -44,10 +44,10 @@ func leaderOutside(e fourletter.Ensemble) bool {
 // Survey completes the state with what package safety needs to know of each server. A server on a host without a connection is only asked
 // over the network.
 func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
-	servers, statuses := pr.Statuses(ctx)
+	statuses := pr.Statuses(ctx)
 	es := pr.State
 	es.Servers, es.Serving, es.Busy = nil, make(map[string]bool), false
-	for i, v := range servers {
+	for i, v := range pr.Hosts.Servers {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
 		if h, ok := es.Found[v.Name]; ok {
 			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.MayFound, h.Runs, h.Zxid
@@ -84,7 +84,7 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 	end := pr.Events.Begin(ctx, spec.PhaseStart, "", what)
 	leader := ""
 	err := pr.Until(ctx, func() bool {
-		leader = roll.Leader(pr.Statuses(ctx))
+		leader = roll.Leader(pr.Hosts.Servers, pr.Statuses(ctx))
 		return leader != ""
 	})
 	if end(leader+" leads", err) != nil {
@@ -104,7 +104,7 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 	}
 	end, last := pr.Events.Begin(wait, spec.PhaseVerify, "", "wait until "+whole), ""
 	err := pr.Until(wait, func() bool {
-		_, statuses := pr.Statuses(wait)
+		statuses := pr.Statuses(wait)
 		if wait.Err() != nil && ensemble.Members != nil {
 			return false // keep the last complete status
 		}
@@ -143,9 +143,9 @@ func (pr *Prober) Until(ctx context.Context, is func() bool) error {
 	return spec.Until(ctx, pr.Poll, is)
 }
 
-// Statuses asks all servers of the inventory in parallel.
-func (pr *Prober) Statuses(ctx context.Context) ([]inventory.Server, []fourletter.Status) {
-	return pr.Hosts.Servers, parallel.Map(pr.Hosts.Servers, func(_ int, v inventory.Server) fourletter.Status {
+// Statuses asks all servers of the inventory in parallel. The result has their order.
+func (pr *Prober) Statuses(ctx context.Context) []fourletter.Status {
+	return parallel.Map(pr.Hosts.Servers, func(_ int, v inventory.Server) fourletter.Status {
 		st := pr.Status(ctx, v)
 		st.Address = fmt.Sprintf("%s (%s)", v.Name, st.Address) // for messages
 		return st

@@ -109,7 +109,7 @@ func ReadMembers(ctx context.Context, c *client.Client) (text string, err error)
 // Client opens a session with a server that serves, and returns the name of that server. It prefers the leader. The session has
 // the login of the inventory, in addition to creds.
 func (pr *Prober) Client(ctx context.Context, creds spec.Credentials) (c *client.Client, name string, err error) {
-	servers, statuses := pr.Statuses(ctx)
+	servers, statuses := pr.Hosts.Servers, pr.Statuses(ctx)
 	var errs []error
 	for _, leader := range []bool{true, false} {
 		for i, v := range servers {

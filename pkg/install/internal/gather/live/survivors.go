@@ -90,8 +90,7 @@ func (r *SurvivorSearch) StopsServing(ctx context.Context) bool {
 	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.Timeout))
 	defer cancel()
 	return r.Until(wait, func() bool {
-		_, statuses := r.Statuses(ctx)
-		return !slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
+		return !slices.ContainsFunc(r.Statuses(ctx), func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
 	}) == nil
 }
 

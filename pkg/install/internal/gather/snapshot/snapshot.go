@@ -226,8 +226,8 @@ func (b Snapshotter) SnapshotFromMemory(ctx context.Context) (snap Snapshot, fou
 	var best inventory.Server
 	var highest int64
 	var silent []string
-	servers, statuses := b.Prober.Statuses(ctx)
-	for i, v := range servers {
+	statuses := b.Prober.Statuses(ctx)
+	for i, v := range b.Hosts.Servers {
 		if statuses[i].State == fourletter.Serving && !statuses[i].ReadOnly && b.Hosts.Chosen(v) {
 			return snap, false, nil // it has newer data
 		}
@@ -277,7 +277,7 @@ func (b Snapshotter) copyMemory(ctx context.Context, m *gather.Machine, v invent
 func (b Snapshotter) Sources(ctx context.Context) ([]inventory.Server, error) {
 	rank := make(map[string]int)
 	var out []inventory.Server
-	servers, statuses := b.Prober.Statuses(ctx)
+	servers, statuses := b.Hosts.Servers, b.Prober.Statuses(ctx)
 	for i, v := range servers {
 		at := sourceRank(statuses[i], statuses)
 		if m := b.Hosts.MachineOf(v.Name); b.Hosts.Chosen(v) && m != nil && m.Host != nil && at >= 0 {
@@ -297,7 +297,7 @@ func (b Snapshotter) Sources(ctx context.Context) ([]inventory.Server, error) {
 // its client, so this includes all that were acknowledged. The leader must be among them: it may answer its clients before
 // the others apply the transaction.
 func (b Snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
-	_, statuses := b.Prober.Statuses(ctx)
+	statuses := b.Prober.Statuses(ctx)
 	led := false
 	for _, st := range statuses {
 		if st.State == fourletter.Serving && !st.ReadOnly {
