@@ -307,7 +307,7 @@ func (h *history) Change(ctx context.Context, m *gather.Machine, host, what stri
 		e.Result = gather.HistoryInterrupted
 	}
 	h.add(m, host, e)
-	h.pages[m].Write(ctx, false)
+	_ = h.pages[m].Write(ctx, false) // the entries wait, and End reports an error
 }
 
 // End records the end of the run, and why it failed on a machine. It warns if there are hosts on which not everything
@@ -320,8 +320,7 @@ func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) 
 		for _, v := range page.Servers() {
 			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryEnd, Error: failed(m)})
 		}
-		page.Write(ctx, true)
-		if err := page.Err(); err != nil {
+		if err := page.Write(ctx, true); err != nil {
 			h.events.Note(spec.PhaseApply, m.Name, "warning: the changes could not be recorded in "+changelog.File(m.Servers[0])+": "+err.Error())
 		}
 		return nil
@@ -342,8 +341,7 @@ func (ex *Execution) BeginHistory(ctx context.Context, changes func(*gather.Mach
 		}
 	}
 	_ = ex.Hosts.Each(ctx, slices.Collect(maps.Keys(h.pages)), func(ctx context.Context, m *gather.Machine) error { // an error is reported at the end
-		h.pages[m].Write(ctx, false)
-		return nil
+		return h.pages[m].Write(ctx, false)
 	})
 	return h
 }

@@ -60,7 +60,6 @@ type Page struct {
 	servers []inventory.Server // whose files have entries of this run
 	waiting []line
 	written time.Time
-	failed  error
 }
 
 type line struct {
@@ -85,20 +84,13 @@ func (page *Page) Servers() []inventory.Server {
 	return slices.Clone(page.servers)
 }
 
-// Err returns why the last attempt to write failed, or nil.
-func (page *Page) Err() error {
-	page.mu.Lock()
-	defer page.mu.Unlock()
-	return page.failed
-}
-
 // Write writes the waiting entries to the host, unless it did so a moment ago and last is false.
 // Entries that cannot be written wait for the next call: the directory may not exist yet.
-func (page *Page) Write(ctx context.Context, last bool) {
+func (page *Page) Write(ctx context.Context, last bool) (err error) {
 	page.mu.Lock()
 	defer page.mu.Unlock()
 	if !last && lock.Passed(page.written, page.Now()) < pause {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Grace)
 	defer cancel()
@@ -108,13 +100,13 @@ func (page *Page) Write(ctx context.Context, last bool) {
 			text = append(text, page.waiting[n].text...)
 			n++
 		}
-		page.failed = Append(ctx, page.Host, v, text, last)
-		if page.failed != nil {
+		if err = Append(ctx, page.Host, v, text, last); err != nil {
 			break
 		}
 		page.waiting = page.waiting[n:]
 	}
 	page.written = page.Now()
+	return err
 }
 
 // Append appends text to the file of a server. It creates the directory only if create is true.
