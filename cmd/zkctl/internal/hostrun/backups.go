@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path"
 	"path/filepath"
@@ -47,7 +46,7 @@ func (o *Options) eachHost(ctx context.Context, name string, read func(context.C
 	}
 	console := ui.NewConsole(o.Env, ui.OutputTable)
 	defer func() { _ = console.Close() }()
-	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
+	dialer := o.Dialer(console, nil)
 	defer func() { _ = dialer.Close() }() // nothing was written
 	opts := install.Options{Inventory: inv, Owner: Owner(), Revert: true, Connect: install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect}
 	errs := make([]error, len(servers))

@@ -157,7 +157,7 @@ func (o *Options) Announce(s *Session, plan install.Plan) error {
 	return PrintPlan(o.Env.Stdout, ui.ScreenOf(o.Env), plan)
 }
 
-// Dialer returns the dialer for SSH, which asks its questions on the console.
+// Dialer returns the dialer for SSH, which asks its questions on the console. logger may be nil.
 func (o *Options) Dialer(c *ui.Console, logger *slog.Logger) *transport.Dialer {
 	return target.SSHDialer(o.Env, c.Prompter(o.OnePassword), o.AcceptNew, logger)
 }

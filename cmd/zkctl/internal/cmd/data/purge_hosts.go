@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"slices"
 	"strconv"
@@ -47,7 +46,7 @@ func (o *purgeOptions) onHosts(ctx context.Context) error {
 	h := hostrun.Options{Env: o.env, AcceptNew: o.acceptNew}
 	console := ui.NewConsole(o.env, o.output)
 	defer console.Close()
-	dialer := h.Dialer(console, slog.New(slog.DiscardHandler))
+	dialer := h.Dialer(console, nil)
 	defer dialer.Close()
 	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(false)}.Connect
 	o.run = install.NewRun(hostrun.Owner(), o.env.Build.Version, cmdutil.Invoked(ctx).String())

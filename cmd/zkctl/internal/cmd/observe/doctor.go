@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -199,7 +198,7 @@ func examineBy(ctx context.Context, t target.Target, timeout time.Duration) doct
 // function that ends them.
 func (o *doctorOptions) logIn(ctx context.Context) (end func()) {
 	o.console = ui.NewConsole(o.Env, o.Output)
-	dialer := o.Dialer(o.console, slog.New(slog.DiscardHandler))
+	dialer := o.Dialer(o.console, nil)
 	connect := install.Connector{Dialer: dialer, Prompter: o.console.Prompter(o.OnePassword)}.Connect
 	logins := &route.Logins{Certain: true, Connect: func(v inventory.Server, first bool) (transport.Host, error) {
 		if !first {

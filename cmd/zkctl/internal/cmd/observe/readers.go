@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -121,7 +120,7 @@ func (c clock) here(t time.Time) time.Time {
 func (o *readerOptions) connect(ctx context.Context, servers []inventory.Server) (*readers, error) {
 	n := len(servers)
 	r := &readers{servers: servers, hosts: make([]transport.Host, n), errs: make([]error, n), clocks: make([]clock, n), zones: make([]*time.Location, n), console: ui.NewConsole(o.Env, o.Output)}
-	r.dialer = o.Dialer(r.console, slog.New(slog.DiscardHandler))
+	r.dialer = o.Dialer(r.console, nil)
 	r.connect = install.Connector{Dialer: r.dialer, Prompter: r.console.Prompter(o.OnePassword)}.Connect
 	parallel.Do(target.ByMachine(servers), len(servers), func(_ int, group []int) {
 		host, err := r.connect(ctx, servers[group[0]], servers[group[0]].Name)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 
@@ -103,7 +102,7 @@ func (o *adoptOptions) targets(args []string) ([]transport.Target, error) {
 func (o *adoptOptions) adopt(ctx context.Context, targets []transport.Target) (install.Adopted, error) {
 	console := ui.NewConsole(o.Env, o.Output)
 	defer console.Close()
-	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
+	dialer := o.Dialer(console, nil)
 	defer dialer.Close()
 	return install.Adopt(ctx, install.AdoptOptions{Hosts: targets, Local: isHere(targets[0]), Config: o.config, Reporter: console,
 		Connector: install.Connector{Dialer: dialer, Prompter: console.Prompter(false)}})

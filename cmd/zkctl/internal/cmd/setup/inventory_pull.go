@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -63,7 +62,7 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 func (o *pullOptions) pull(ctx context.Context, target transport.Target) (install.Applied, error) {
 	console := ui.NewConsole(o.Env, o.Output)
 	defer console.Close()
-	dialer := o.Dialer(console, slog.New(slog.DiscardHandler))
+	dialer := o.Dialer(console, nil)
 	defer dialer.Close()
 	if target.Name = target.Address; o.identity != "" {
 		target.IdentityFiles = []string{o.identity}
