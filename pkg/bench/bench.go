@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -283,23 +284,8 @@ func (b *Bench) deleteTree(ctx context.Context, root string) error {
 		} else if err != nil {
 			return err
 		}
-		next := make(chan string)
-		errs := make([]error, min(deleteWorkers, len(dirs)))
-		var workers sync.WaitGroup
-		for i := range errs {
-			workers.Go(func() {
-				for dir := range next {
-					if errs[i] == nil {
-						errs[i] = b.deleteDir(ctx, dir)
-					}
-				}
-			})
-		}
-		for _, dir := range dirs {
-			next <- path.Join(root, dir)
-		}
-		close(next)
-		workers.Wait()
+		errs := make([]error, len(dirs))
+		parallel.Do(dirs, deleteWorkers, func(i int, dir string) { errs[i] = b.deleteDir(ctx, path.Join(root, dir)) })
 		if err := cmp.Or(errs...); err != nil {
 			return err
 		}

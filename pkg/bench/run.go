@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -115,16 +116,12 @@ func (r *Result) Add(next *Result) {
 	r.Reads.Merge(&next.Reads)
 	r.Writes.Merge(&next.Writes)
 	for _, e := range next.Errors {
-		known := false
-		for i := range r.Errors {
-			if r.Errors[i].Kind == e.Kind {
-				r.Errors[i].Count, known = r.Errors[i].Count+e.Count, true
-			}
+		if at := slices.IndexFunc(r.Errors, func(o ErrorCount) bool { return o.Kind == e.Kind }); at >= 0 {
+			r.Errors[at].Count += e.Count
+			continue
 		}
-		if !known {
-			e.order = len(r.Errors)
-			r.Errors = append(r.Errors, e)
-		}
+		e.order = len(r.Errors)
+		r.Errors = append(r.Errors, e)
 	}
 	sortErrors(r.Errors)
 	r.Reconnects += next.Reconnects
@@ -188,17 +185,13 @@ func (b *Bench) carry(ctx context.Context, l *load, spec Load, window int) (*Res
 	if l.interval > 0 {
 		pacer.Go(func() { b.pace(l) })
 	}
-	r := b.observe(ctx, l, spec)
-	pacer.Wait() // it may have to catch up
-	b.drain()
-	r.collect(l)
-	r.Window = window
-	return r, context.Cause(ctx)
+	return b.observe(ctx, l, spec, window, &pacer) // the pacer may have to catch up
 }
 
 // observe waits for the end of a load, and measures the processes meanwhile. The warm-up begins when it is called, because
-// thousands of connections need a moment to send their first requests.
-func (b *Bench) observe(ctx context.Context, l *load, spec Load) *Result {
+// thousands of connections need a moment to send their first requests. The result has the requests that senders and the
+// connections complete after the end.
+func (b *Bench) observe(ctx context.Context, l *load, spec Load, window int, senders *sync.WaitGroup) (*Result, error) {
 	own := Process(syscall.Getpid())
 	b.sleepUntil(ctx, b.now()+int64(spec.Warmup))
 	before := b.measure()
@@ -212,10 +205,14 @@ func (b *Bench) observe(ctx context.Context, l *load, spec Load) *Result {
 	}
 	after := b.measure()
 	ownAfter, _ := own.CPU()
-	return &Result{
-		Load: spec, Connections: b.cfg.Connections, Elapsed: time.Duration(l.to.Load() - l.from.Load()),
+	senders.Wait()
+	b.drain()
+	r := &Result{
+		Load: spec, Connections: b.cfg.Connections, Window: window, Elapsed: time.Duration(l.to.Load() - l.from.Load()),
 		Processes: len(b.cfg.Processes), CPU: after.cpu - before.cpu, Memory: after.memory, Ended: after.gone, OwnCPU: ownAfter - ownBefore,
 	}
+	r.collect(l)
+	return r, context.Cause(ctx)
 }
 
 // collect takes over what the connections have recorded.

@@ -22,11 +22,7 @@ func (b *Bench) sessions(ctx context.Context, spec Load) (*Result, error) {
 	for i := range b.cfg.Connections {
 		workers.Go(func() { b.openAndClose(ctx, l, i) })
 	}
-	r := b.observe(ctx, l, spec)
-	workers.Wait()
-	r.collect(l)
-	r.Window = 1
-	return r, context.Cause(ctx)
+	return b.observe(ctx, l, spec, 1, &workers)
 }
 
 // openAndClose opens one session after the other.

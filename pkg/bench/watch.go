@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -62,17 +63,9 @@ func (b *Bench) watch(ctx context.Context, spec Load) (*Result, error) {
 		return nil, fmt.Errorf("set the watches: %w", err)
 	}
 	w.l.began = b.now()
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		w.write(ctx)
-	}()
-	r := b.observe(ctx, w.l, spec)
-	<-written
-	b.drain()
-	r.collect(w.l)
-	r.Window = 1
-	return r, context.Cause(ctx)
+	var writer sync.WaitGroup
+	writer.Go(func() { w.write(ctx) })
+	return b.observe(ctx, w.l, spec, 1, &writer)
 }
 
 // watchWindow is how many watches a connection sets at a time. setWatches limits the time until all are set.
