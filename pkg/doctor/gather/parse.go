@@ -3,7 +3,6 @@ package gather
 import (
 	"cmp"
 	"crypto/x509"
-	"encoding/pem"
 	"path"
 	"regexp"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/doctor"
 )
 
@@ -280,18 +280,9 @@ func (r *reading) readPurge(text string) {
 func (r *reading) readCertificates(text string) {
 	for _, part := range strings.Split("\n"+text, "\nfile ")[1:] {
 		name, blocks, _ := strings.Cut(part, "\n")
-		var first time.Time
-		for rest := []byte(blocks); ; {
-			var block *pem.Block
-			if block, rest = pem.Decode(rest); block == nil {
-				break
-			}
-			if c, err := x509.ParseCertificate(block.Bytes); err == nil && (first.IsZero() || c.NotAfter.Before(first)) {
-				first = c.NotAfter
-			}
-		}
-		if !first.IsZero() {
-			r.Certs = append(r.Certs, doctor.Certificate{File: strings.TrimSpace(name), Expires: first})
+		if all := authority.ParseCerts([]byte(blocks)); len(all) > 0 {
+			first := slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+			r.Certs = append(r.Certs, doctor.Certificate{File: strings.TrimSpace(name), Expires: first.NotAfter})
 		}
 	}
 	slices.SortFunc(r.Certs, func(a, b doctor.Certificate) int { return cmp.Compare(a.File, b.File) })
