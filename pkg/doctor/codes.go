@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -123,44 +124,35 @@ func catalogue() map[Code]about {
 		DataMissing:       {Error, "a server must not start without the data that it had; " + downWhy},
 	}
 	for _, c := range condition.Codes() {
-		s := Error
-		if c.Gravity() == condition.Warning {
-			s = Warning
-		}
-		all[Code(c)] = about{s, conditionWhy(c)}
+		all[Code(c)] = about{severityOf(c.Gravity()), cmp.Or(conditionWhy()[c], "the server reports it")}
 	}
 	return all
 }
 
-// conditionWhy says why a condition matters, which its text does not.
-func conditionWhy(c condition.Code) string {
-	switch c {
-	case condition.TreeDiffers:
-		return "its clients would read wrong data, so it does not serve until it has copied the data of the others"
-	case condition.FilesGone:
-		return "the data are lost if this process ends and no other server has them"
-	case condition.KeptOut:
-		return "it has another history than the others, or another server has its id, so counting it could lose writes"
-	case condition.ForeignServer:
-		return "a server with the data of another ensemble tries to join this one"
-	case condition.DuplicateServer:
-		return "it does not count, but its clients get no service, and servers of Apache ZooKeeper or of earlier releases would count it"
-	case condition.WaitsForVoters:
-		return "it may have lost writes, so it does not vote until it has copied the data of the others"
-	case condition.CertificateInvalid:
-		return "its present connections last, but it cannot make new ones, so the next election may end the service"
-	case condition.MemoryLow:
-		return "all servers have the same znodes, so they may reach their limits at the same time"
-	case condition.MemoryFull:
-		return "clients cannot create znodes, so they cannot take locks or register themselves"
-	case condition.DiskStalled:
-		return "it cannot acknowledge writes, so the ensemble tolerates one failure less"
-	case condition.LinkUnsteady:
-		return "writes through a server pause while its link to the leader is silent"
-	case condition.DigestsUnfit:
-		return "this server cannot notice if its data differs from the leader's"
+// severityOf returns the severity of the finding about a condition.
+func severityOf(g condition.Gravity) Severity {
+	if g == condition.Warning {
+		return Warning
 	}
-	return "the server reports it"
+	return Error
+}
+
+// conditionWhy says why a condition matters, which its text does not.
+func conditionWhy() map[condition.Code]string {
+	return map[condition.Code]string{
+		condition.TreeDiffers:        "its clients would read wrong data, so it does not serve until it has copied the data of the others",
+		condition.FilesGone:          "the data are lost if this process ends and no other server has them",
+		condition.KeptOut:            "it has another history than the others, or another server has its id, so counting it could lose writes",
+		condition.ForeignServer:      "a server with the data of another ensemble tries to join this one",
+		condition.DuplicateServer:    "it does not count, but its clients get no service, and servers of Apache ZooKeeper or of earlier releases would count it",
+		condition.WaitsForVoters:     "it may have lost writes, so it does not vote until it has copied the data of the others",
+		condition.CertificateInvalid: "its present connections last, but it cannot make new ones, so the next election may end the service",
+		condition.MemoryLow:          "all servers have the same znodes, so they may reach their limits at the same time",
+		condition.MemoryFull:         "clients cannot create znodes, so they cannot take locks or register themselves",
+		condition.DiskStalled:        "it cannot acknowledge writes, so the ensemble tolerates one failure less",
+		condition.LinkUnsteady:       "writes through a server pause while its link to the leader is silent",
+		condition.DigestsUnfit:       "this server cannot notice if its data differs from the leader's",
+	}
 }
 
 // Codes returns all codes, sorted.

@@ -31,13 +31,7 @@ func (f Facts) judge() fourletter.Ensemble {
 
 // names returns the names of the servers for which is returns true.
 func (f Facts) names(is func(Server) bool) []string {
-	var out []string
-	for _, s := range f.Servers {
-		if is(s) {
-			out = append(out, s.Name)
-		}
-	}
-	return out
+	return lists.Map(lists.Filter(f.Servers, is), func(s Server) string { return s.Name })
 }
 
 func isDown(s Server) bool { return s.Status.State == fourletter.Unreachable }
@@ -49,10 +43,7 @@ func noQuorum(f Facts) []Finding {
 	if f.judge().Verdict != fourletter.Down || len(f.Servers) == 1 && isDown(f.Servers[0]) {
 		return nil
 	}
-	voters := f.Voters
-	if voters == 0 {
-		voters = len(f.Servers)
-	}
+	voters := cmp.Or(f.Voters, len(f.Servers))
 	away := f.names(func(s Server) bool { return isDown(s) && s.Voter })
 	enough := f.quorum(func(s Server) bool { return seeks(s) && !s.reports(condition.WaitsForVoters) && !s.lostID() })
 	found := Finding{Code: NoQuorum, What: fmt.Sprintf("no server serves clients: the quorum is %s of %d voters", f.votes().Need(voters), voters)}
@@ -187,11 +178,7 @@ func conditions(f Facts) []Finding {
 			case c.Code == condition.ForeignServer && outsider:
 				continue // the finding about the other server says what to do
 			}
-			severity := Error
-			if c.Gravity == condition.Warning {
-				severity = Warning
-			}
-			out = append(out, Finding{Code: Code(c.Code), Severity: severity, On: s.Name, What: c.Text, Advice: f.advice(c, s), Commands: f.remedy(c, s)})
+			out = append(out, Finding{Code: Code(c.Code), Severity: severityOf(c.Gravity), On: s.Name, What: c.Text, Advice: f.advice(c, s), Commands: f.remedy(c, s)})
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,15 +24,8 @@ func clocks(f Facts) []Finding {
 	if len(servers) < 2 {
 		return nil
 	}
-	first, last := servers[0], servers[0]
-	for _, s := range servers {
-		if s.Host.ClockAhead < first.Host.ClockAhead {
-			first = s
-		}
-		if s.Host.ClockAhead > last.Host.ClockAhead {
-			last = s
-		}
-	}
+	byClock := func(a, b Server) int { return cmp.Compare(a.Host.ClockAhead, b.Host.ClockAhead) }
+	first, last := slices.MinFunc(servers, byClock), slices.MaxFunc(servers, byClock)
 	skew := last.Host.ClockAhead - first.Host.ClockAhead
 	if skew-last.Host.ClockError-first.Host.ClockError <= muchSkew {
 		return nil
