@@ -7,13 +7,11 @@
 //	facts.go      the facts
 //	finding.go    findings, and Diagnose with the list of checks
 //	codes.go      the codes, and why each matters
-//	command.go    the commands that findings suggest
-//	shows.go      whether these commands repair anything
-//	gate.go       inventories that commands refuse, and missing data; removes the commands that would be refused
+//	command.go    the commands that findings suggest, and whether they repair anything
+//	gate.go       inventories that commands refuse, missing data and unfinished runs; removes the commands that would be refused
 //	down.go       why a server does not run
 //	ensemble.go   quorum, leaders, member lists and what servers report about themselves
 //	disk.go       space, syncs and the purge
-//	space.go      the space that servers report, without their hosts
 //	stability.go  servers that lose their leader or crash again and again
 //	sessions.go   expired sessions, and sessions that hold extraordinarily much
 //	load.go       followers that lag, requests, connections and large znodes

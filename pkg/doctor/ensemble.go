@@ -355,3 +355,42 @@ func memberDifference(id int64, names []string, members []config.Membership) str
 	parts := lists.Map(on.Keys, func(entry string) string { return entry + " on " + strings.Join(on.Values[entry], ", ") })
 	return fmt.Sprintf("server.%d is %s", id, strings.Join(parts, " but "))
 }
+
+// shutOut: a server serves, but its client port can be reached only from its own host.
+func shutOut(f Facts, s Server) []Finding {
+	if s.ShutOut && s.Serves() {
+		return []Finding{{Code: ClientsShutOut, On: s.Name, Commands: []string{s.on("ss -ltn")},
+			What:   "it serves, but answers only on its own host: the other hosts cannot connect to its client port",
+			Advice: "open that port in the firewall for applications and the other hosts, and check clientPortAddress"}}
+	}
+	return nil
+}
+
+// unlisted reports whether the server has the right myid, and waits for a reconfig that adds it to the member list.
+func (s Server) unlisted() bool {
+	h := s.Host
+	return h.Config.Reconfigures && !h.Apache && s.ID != 0 && h.MyID.Number() == s.ID && h.MyID.Want == 0 && !slices.Contains(h.MyID.Listed, s.ID)
+}
+
+// missingVotes: servers with reconfigEnabled serve, but the member list does not give them the place that they have in the
+// inventory.
+func missingVotes(f Facts) []Finding {
+	var parts []string
+	for _, s := range f.read() {
+		switch {
+		case !s.Serves() || !f.managed(s):
+		case s.unlisted():
+			parts = append(parts, s.Name+" is not in it")
+		case s.Host.Config.Reconfigures && s.Host.Config.Observes:
+			parts = append(parts, s.Name+" is an observer in it")
+		}
+	}
+	if len(parts) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Code: InventoryDiffs, What: "the member list differs from the inventory: " + strings.Join(parts, ", "),
+		Why:    "these servers have no vote, so the ensemble may survive fewer failures than the inventory suggests",
+		Advice: "with reconfigEnabled, install does not change the member list", Commands: []string{"zkctl reconfig " + f.Inventory},
+	}}
+}
