@@ -402,3 +402,48 @@ func (e ensemble) delete() Answer {
 	}
 	return Answer{}
 }
+
+// Quorum reports whether those voters among the servers for which in is true are a quorum.
+func Quorum(servers []Server, in func(Server) bool) bool {
+	var voters, present []int
+	for _, s := range servers {
+		if s.votes() {
+			if voters = append(voters, s.ID); in(s) {
+				present = append(present, s.ID)
+			}
+		}
+	}
+	if len(present) == 0 || !servers[0].Votes.Weighted() { // this needs no ids
+		return len(present) >= majority.Of(len(voters))
+	}
+	return servers[0].Votes.Quorum(voters, func(id int) bool { return slices.Contains(present, id) })
+}
+
+// quorum reports whether some of the servers are a quorum.
+func (e ensemble) quorum(some []Server) bool {
+	return Quorum(e.all, func(s Server) bool { return slices.ContainsFunc(some, func(o Server) bool { return o.Name == s.Name }) })
+}
+
+// need describes a quorum.
+func (e ensemble) need() string {
+	n := len(e.filter(Server.votes))
+	return fmt.Sprintf("%s of %d voters", e.votes.Need(n), n)
+}
+
+// reweigh is the advice for a server without which the others have too little weight.
+const reweigh = "give the others most of the weight (group.N and weight.N in the inventory), and run zkctl install first"
+
+// emptyVotes refuses a start after which empty servers of Apache ZooKeeper could help to elect a leader that lacks acknowledged
+// writes. They cannot if there is a leader, or if the running servers with data are a majority by themselves.
+func (e ensemble) emptyVotes() Answer {
+	up := func(s Server) bool { return s.votes() && (s.Runs || s.Serves || e.chosen(s)) }
+	empty := e.filter(func(s Server) bool { return up(s) && s.VotesEmpty && (s.Data == None || s.Data == Fresh) })
+	held := e.filter(func(s Server) bool { return s.votes() && (s.Data == Held || !s.Reached) })
+	able := e.filter(func(s Server) bool { return up(s) && s.Data == Held })
+	serving := e.filter(func(s Server) bool { return s.Serves })
+	if len(empty) == 0 || len(held) == 0 || len(serving) > 0 || e.quorum(able) || !Quorum(e.all, up) {
+		return Answer{}
+	}
+	return refuse("start a majority of servers with data first, while "+names(empty)+humanize.Plural(len(empty), " is", " are")+" stopped; or copy version-2 there from the server with the newest data",
+		"%s %s no data, but Apache ZooKeeper votes all the same, so a server without the last writes could lead", names(empty), humanize.Plural(len(empty), "has", "have"))
+}

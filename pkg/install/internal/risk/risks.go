@@ -1,4 +1,9 @@
-// Package risk says, without I/O, what a change of the members means for clients.
+// Package risk works out the effects of a plan that package check judges. It reaches no host.
+//
+//	history.go    servers whose data the ensemble has given up
+//	passwords.go  passwords that change, and former ones that would return
+//	outage.go     whether a plan interrupts the service
+//	risks.go      what a change of the members means for clients
 package risk
 
 import (

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
@@ -141,4 +142,35 @@ func MarkFile(dataDir string) string { return path.Join(dataDir, ".zkctl") }
 // Mark returns the content of that file for a server.
 func Mark(v inventory.Server) []byte {
 	return []byte("# Written by zkctl: whose data these are.\nensemble=" + v.Ensemble + "\nserver=" + v.Name + "\n")
+}
+
+// Files in version-2 that begin with an epoch. The last one also means that the server has no vote.
+const (
+	AcceptedEpochFile = "acceptedEpoch"
+	CurrentEpochFile  = "currentEpoch"
+	RejoinFile        = "zkctl.rejoin"
+)
+
+// ReadEpoch reads one of the epoch files of a server. The epoch is 0 if the file is missing or has no number.
+func ReadEpoch(ctx context.Context, h transport.Host, v inventory.Server, name string) (int64, error) {
+	text, err := hostfile.Read(ctx, h, path.Join(v.Paths.DataDir, "version-2", name))
+	line, _, _ := strings.Cut(string(text), "\n")
+	if n, parseErr := strconv.ParseInt(strings.TrimSpace(line), 10, 32); parseErr == nil {
+		return n, err
+	}
+	return 0, err
+}
+
+// HighestEpoch returns the highest epoch that a server has data of, or has accepted.
+func HighestEpoch(ctx context.Context, h transport.Host, v inventory.Server) (int64, error) {
+	files, err := List(ctx, h, Of(v))
+	known := epoch.Of(files.Zxid)
+	for _, name := range []string{AcceptedEpochFile, CurrentEpochFile, RejoinFile} {
+		if err == nil {
+			var n int64
+			n, err = ReadEpoch(ctx, h, v, name)
+			known = max(known, n)
+		}
+	}
+	return known, err
 }

@@ -2,8 +2,7 @@
 // contacts no hosts.
 //
 //	identify.go  which ensemble the hosts belong to, and which servers they have
-//	admit.go     whether the inventory describes that ensemble as it is now
-//	follow.go    how routine jobs go on after a change of the members
+//	admit.go     whether the inventory describes that ensemble as it is now, and how routine jobs go on if it does not
 //	host.go      the connection to a host, which refuses changes until the gate has admitted the command
 package gate
 

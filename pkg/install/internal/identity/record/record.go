@@ -2,9 +2,8 @@
 // revisions of their inventories.
 //
 //	record.go    the format, and the directory on a host
-//	revision.go  an inventory without its secrets
+//	revision.go  an inventory without its secrets, and an outdated one with the current members
 //	compare.go   which changes an inventory would undo
-//	follow.go    an outdated inventory with the current members
 //
 // Each ensemble has a file of its own, so that runs for different ensembles never write the same file. The directory is
 // outside of all paths that an inventory sets. It survives a disk that is not mounted, and a changed baseDir.

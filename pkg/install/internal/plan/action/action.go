@@ -4,7 +4,6 @@ package action
 import (
 	"context"
 	"errors"
-	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
 	"io/fs"
 	"path"
 	"slices"
@@ -12,9 +11,14 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/lock"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/acltree"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -150,4 +154,52 @@ func Discard(ctx context.Context, h transport.Host, file string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lock.Grace)
 	defer cancel()
 	return h.RemoveAll(ctx, file)
+}
+
+// Stop stops a server.
+func Stop(v inventory.Server, systemd bool) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return m.Driver(m.Installed(v), systemd).Stop(ctx) }
+}
+
+// ServerCommand runs a command of `zkctl server`. op is for the error.
+func ServerCommand(v inventory.Server, op, verb string, args ...string) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		return m.Zkctl(v).Failed(op, m.Zkctl(v).Command(ctx, verb, args...))
+	}
+}
+
+// SetACLs applies one of the rules.
+func SetACLs(pr *live.Prober, rule acltree.Rule, all []acltree.Rule) Action {
+	return func(ctx context.Context, _ *gather.Machine) error { return pr.SetACLs(ctx, rule, all) }
+}
+
+// FinishMove renames the directories of the former data of a server.
+func FinishMove(server string, move *datamove.Move) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		notes, err := move.Finish(ctx)
+		for _, n := range notes {
+			m.Events.Note(spec.PhaseVerify, server, n)
+		}
+		return err
+	}
+}
+
+// Rescue lets a server write its data from its memory and stop. It completes started if that lacks the program.
+func Rescue(v inventory.Server, argv []string, started map[string]string) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		// It runs as root if it can, because the server's account may not create the directories.
+		_, err := m.Host.Run(ctx, transport.Command{Argv: argv, Dir: "/", Env: map[string]string{driver.PartOfRun: "1"}})
+		if err == nil && m.Systemd(v) {
+			err = Stop(v, true)(ctx, m) // systemd may not have noticed the end yet
+		}
+		if err == nil && started["zkctl"] == "" {
+			started["zkctl"], err = m.Host.SHA256(ctx, v.Paths.Binary)
+		}
+		return m.Zkctl(v).Failed("rescue", err)
+	}
+}
+
+// WriteMigration writes the record of a migration.
+func WriteMigration(v inventory.Server, r migrate.Record) Action {
+	return func(ctx context.Context, m *gather.Machine) error { return r.Write(ctx, m.Host, v) }
 }
