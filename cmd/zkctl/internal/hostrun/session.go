@@ -20,6 +20,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 )
 
@@ -306,4 +307,61 @@ func (o *Options) showStatus(ctx context.Context, s *Session, e fourletter.Ensem
 	}
 	s.Console.Say("")
 	return found, found.Write(o.Env.Stdout, ui.ScreenOf(o.Env))
+}
+
+// refuseApache returns an error if a command cannot work with the servers of Apache ZooKeeper in an inventory. A command
+// that is not listed here is refused.
+func refuseApache(command string, servers []inventory.Server) error {
+	if slices.Contains([]string{"start", "stop", "restart", "backup", "plan", "install", "uninstall", "migrate", pastCommand}, command) {
+		return nil
+	}
+	name, instead := strings.ReplaceAll(command, "-", " "), ""
+	switch command {
+	case "leader":
+		name, instead = "leader move", "zkctl restart --only LEADER makes the others elect a new one"
+	case "reconfig":
+		instead = "with reconfigEnabled, the command reconfig of zkctl shell changes the members; run zkctl adopt again afterwards"
+	case "upgrade", "rollback":
+		instead = "zkctl install updates the program on the hosts"
+	}
+	err := install.RefuseApache("zkctl "+name, servers)
+	if err == nil || instead == "" {
+		return err
+	}
+	return &problem.Problem{Err: err, Do: instead}
+}
+
+// remembering returns a function that keeps its connections for [Session.Lend].
+func (s *Session) remembering(connect install.Connect) install.Connect {
+	return func(ctx context.Context, v inventory.Server, name string) (transport.Host, error) {
+		host, err := connect(ctx, v, name)
+		if err == nil {
+			s.hosts.Store(v.Machine(), host)
+		}
+		return host, err
+	}
+}
+
+// Lend is an [install.Connect] for readers. It returns the session's connections, so nobody is asked for a password again.
+func (s *Session) Lend(_ context.Context, v inventory.Server, _ string) (transport.Host, error) {
+	stored, _ := s.hosts.Load(v.Machine())
+	if host, ok := stored.(transport.Host); ok {
+		return transport.Shared(host), nil
+	}
+	return nil, errors.New("not connected")
+}
+
+// PlanAfresh returns what zkctl plan would show now. It reads the inventory and the hosts again, over the connections of s.
+func (o *Options) PlanAfresh(ctx context.Context, s *Session) (_ install.Plan, err error) {
+	opts := s.opened
+	opts.Connect, opts.Reporter, opts.Lock, opts.Edit, opts.Unedited = s.Lend, install.LogReporter{Logger: opts.Logger}, false, nil, nil
+	if opts.Inventory, _, err = o.load(); err != nil {
+		return install.Plan{}, err
+	}
+	fresh, err := install.Open(ctx, opts)
+	if err != nil {
+		return install.Plan{}, err
+	}
+	plan, err := fresh.Plan(ctx)
+	return plan, errors.Join(err, fresh.Close())
 }

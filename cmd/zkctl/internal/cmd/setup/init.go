@@ -2,6 +2,8 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -71,4 +73,62 @@ func writeNew(env cmdutil.Environment, file string, text []byte) error {
 	}
 	_, err = fmt.Fprintf(env.Stderr, "wrote %s; edit it, then: zkctl install -i %s\n", file, shellquote.Word(file))
 	return err
+}
+
+// secretsDir returns the directory for the passwords of an inventory: hosts-secrets for hosts.yaml, and for "".
+func secretsDir(file string) string {
+	return strings.TrimSuffix(strings.TrimSuffix(cmp.Or(file, "hosts"), ".yaml"), ".yml") + "-secrets"
+}
+
+// createPasswords creates the files in dir that the secure example names. It keeps those that exist.
+func createPasswords(env cmdutil.Environment, dir string) error {
+	fail := func(err error) error {
+		return &problem.Problem{Op: "create the passwords", Err: err, Do: "name a file in a directory that you may write to with --file"}
+	}
+	var text bytes.Buffer // without the user's addresses, which may need more keys to be valid
+	if err := inventory.SecureExample(&text, "secrets"); err != nil {
+		return err
+	}
+	inv, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "the example", Dir: "/", Text: text.Bytes()})
+	if err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+		return fail(err)
+	}
+	if _, err := createSecret(filepath.Join(dir, ".gitignore"), "*"); err != nil {
+		return fail(err)
+	}
+	if err := os.Chmod(dir, 0o700); err != nil {
+		return fail(err)
+	}
+	for _, s := range inv.Auth.Secrets() {
+		file := filepath.Join(dir, filepath.Base(s.File))
+		created, err := createSecret(file, rand.Text())
+		switch {
+		case err != nil:
+			return fail(err)
+		case created:
+			fmt.Fprintf(env.Stderr, "wrote a new password to %s\n", file)
+		default:
+			fmt.Fprintf(env.Stderr, "kept the password in %s\n", file)
+		}
+	}
+	return nil
+}
+
+// createSecret writes one line to a new file that only its owner can read. It does nothing if the file exists.
+func createSecret(file, line string) (created bool, err error) {
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if errors.Is(err, fs.ErrExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	_, err = f.WriteString(line + "\n")
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return false, errors.Join(err, os.Remove(file)) // the next run must not keep a part of a password
+	}
+	return true, nil
 }
