@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -54,8 +55,11 @@ type Leftover struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, Backup: o.Backup, BackupTo: o.BackupTo, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, BackupTo: o.BackupTo, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
 	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, apachemigrate.RefusedKey)
+	if o.Backup != nil {
+		mg.Backup = action.Call(o.Backup)
+	}
 	if o.Back {
 		mg.To = inventory.EngineApache
 	}

@@ -3,7 +3,6 @@ package migrate
 
 import (
 	"cmp"
-	"context"
 	"slices"
 	"sync"
 
@@ -23,7 +22,7 @@ type Migrator struct {
 	plan.Migrants
 	Back     bool // this and the next four are those of install.MigrationOptions
 	Accept   []string
-	Backup   func(context.Context) error
+	Backup   action.Action
 	BackupTo string
 	Record   func(server string, engine inventory.Engine) error
 	all      []*plan.Migrant // Servers in inventory order

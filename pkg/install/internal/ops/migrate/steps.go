@@ -37,7 +37,7 @@ func (mg *Migrator) Job() ops.Job {
 func (mg *Migrator) complete(in plan.Inputs, p *plan.Plan) {
 	p.Migration = &mg.Migrants
 	if mg.Backup != nil && p.RestartsAny() && len(in.State.Serving) > 0 { // an interrupted run may have left too few servers for a backup
-		p.Here = append(p.Here, plan.Change{Step: "backup", What: "back up the data to " + mg.BackupTo + ", and verify the backup", Apply: action.Call(mg.Backup)})
+		p.Here = append(p.Here, plan.Change{Step: "backup", What: "back up the data to " + mg.BackupTo + ", and verify the backup", Apply: mg.Backup})
 	}
 }
 

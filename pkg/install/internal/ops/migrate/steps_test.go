@@ -6,13 +6,14 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
+	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 )
 
 // The job itself has the backup, so the rules see it.
 func TestJobHasTheBackup(t *testing.T) {
-	backup, serving := func(context.Context) error { return nil }, map[string]bool{"zk1": true}
+	backup, serving := action.Call(func(context.Context) error { return nil }), map[string]bool{"zk1": true}
 	for name, c := range map[string]struct {
-		backup  func(context.Context) error
+		backup  action.Action
 		restart bool
 		serving map[string]bool
 		want    int
