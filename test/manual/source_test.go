@@ -54,7 +54,10 @@ func program(t *testing.T) source {
 	t.Helper()
 	s := source{fset: token.NewFileSet()}
 	names := files(t, ".go", "cmd", "internal", "inventory", "pkg", "templates")
-	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	forTests := func(name string) bool {
+		return strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, root+"/internal/testutil/")
+	}
+	for _, name := range slices.DeleteFunc(names, forTests) {
 		text := testutil.ReadFile(t, name)
 		s.add(t, strings.TrimPrefix(name, root+"/"), string(text))
 	}
