@@ -64,6 +64,9 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		q.Epochs = zab.Epochs{Accepted: epoch, Current: epoch}
 	}
 	for _, rec := range r.Window {
+		if zab.Zxid(rec.Zxid).Counter() == 0 { // a standalone server's counter has wrapped; no learner takes that in a DIFF
+			q.Window = nil
+		}
 		q.Window = append(q.Window, zab.Proposal{Zxid: zab.Zxid(rec.Zxid), Data: rec.Data})
 	}
 	return q

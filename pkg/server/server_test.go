@@ -64,6 +64,7 @@ func run(t testing.TB, dir string, port int, extra string) *running {
 	select {
 	case <-ready:
 	case err := <-ended:
+		once = true // there is nothing to stop
 		t.Fatal(err)
 	}
 	if !strings.Contains(extra, "server.") && !s.pipeline.Serving() {

@@ -62,6 +62,9 @@ func (s *Store) ReadEpochs() (e Epochs, found bool, err error) {
 	if !current.found && !s.rejoin {
 		e.Current = zxidEpoch
 	}
+	if e.Current < zxidEpoch && !s.rejoin && s.origin.Alone { // a standalone server reaches later epochs, and writes none
+		e = Epochs{Accepted: max(e.Accepted, zxidEpoch), Current: zxidEpoch}
+	}
 	if e.Current < zxidEpoch && !s.rejoin {
 		if e.Current, err = s.repairCurrent(Epochs{accepted.value, e.Current}, zxidEpoch); err != nil {
 			return Epochs{}, true, err

@@ -147,7 +147,7 @@ func NewDatabase() uint64 { return rand.Uint64()>>1 | 1<<62 }
 // time, or a former member starts standalone. What a former member then writes separates its
 // history from that of the others, so the history gets another number. Only members have epochs.
 func (s *Store) updateOrigin(r *Recovered) error {
-	if r.Rejoin || r.EpochsErr != nil || r.LastZxid <= 0 || s.origin.Alone {
+	if r.Rejoin || r.EpochsErr != nil && s.o.Member || r.LastZxid <= 0 || s.origin.Alone {
 		return nil
 	}
 	switch member := r.HasEpochs || s.origin != (Origin{}); {

@@ -91,3 +91,27 @@ func FuzzParseOrigin(f *testing.F) {
 		}
 	})
 }
+
+// TestEpochsBehindTheHistory: for a member that is damage, unless the server has run standalone since.
+func TestEpochsBehindTheHistory(t *testing.T) {
+	o := testOptions(declaredNew(t))
+	o.Member = true
+	s, _ := mustOpen(t, o)
+	mustAppend(t, s, rec(1<<32|1), rec(3<<32|1))
+	if err := errors.Join(s.WriteEpochs(Epochs{Accepted: 2, Current: 1}), s.KeepOrigin(Origin{Database: 7}), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if r := start(t, o); !errors.Is(r.EpochsErr, ErrCorrupt) || r.Origin.Alone {
+		t.Fatalf("a member: %v, %+v", r.EpochsErr, r.Origin)
+	}
+	o.Member = false
+	start(t, o)
+	o.Member = true
+	if r := start(t, o); r.EpochsErr != nil || r.Epochs != (Epochs{3, 3}) || !r.Origin.Alone || r.Origin.Database == 7 {
+		t.Errorf("after it ran alone: %v, %+v, %+v", r.EpochsErr, r.Epochs, r.Origin)
+	}
+	put(t, o.FS.(*faultdisk.Disk), "/data/version-2/"+currentName, []byte("x"))
+	if r := start(t, o); !errors.Is(r.EpochsErr, ErrCorrupt) {
+		t.Errorf("with a damaged file: %v", r.EpochsErr)
+	}
+}
