@@ -10,7 +10,7 @@ func ofKept() []mutant {
 		{"a server without a leader writes to its clients", output, "case h.flushed:", "case !h.dropped:", simulation, seeds},
 		{"a write is sent again in the same epoch", hold, "return next.Epoch > from.Epoch && !overtaken", "return !overtaken", simulation, seeds},
 		{"a read behind a lost sync sees a later write", hold, "c.mu.Unlock()\n\tc.advance()", "c.mu.Unlock()", simulation, seeds},
-		{"a connection is held beyond the timeout of its session", hold, "min(c.p.cfg.HoldTime, c.holdLimit(cur)-c.p.clock())", "c.p.cfg.HoldTime", simulation, seeds},
+		{"a connection is held beyond the timeout of its session", hold, "c.p.clock(), c.holdLimit(cur)", "c.p.clock(), c.p.clock()+time.Hour", simulation, seeds},
 		{"a kept session need not reach its leader", lease, "c.term.Load() == next && p.contact.touched.Load() < int64(now)", "next == nil", simulation, seeds},
 		{"a resumed session does not wait for its earlier writes", pipeline + "/handshake.go", "c.claimSession()", "c.endResume(true)", simulation, seeds},
 		{"the former owner of a session keeps its connection", pipeline + "/conns.go", "if moved || x.Type", "if moved && taken || x.Type", simulation, seeds},

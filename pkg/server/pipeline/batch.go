@@ -18,14 +18,15 @@ func (p *Pipeline) Batch(submit func()) {
 
 // CanBatch reports whether a frame is a write that the connection can submit without waiting.
 func (c *Conn) CanBatch(frame []byte) bool {
-	return c.willWork && len(frame) >= 8 && kindOf(proto.Op(binary.BigEndian.Uint32(frame[4:]))) == writeOp //nolint:gosec // an int32 on the wire
+	return c.willWork && len(frame) >= 8 && kindOf(proto.Op(binary.BigEndian.Uint32(frame[4:]))) == writeOp && //nolint:gosec // an int32 on the wire
+		!c.lacksProof(c.p.clock())
 }
 
 // RequestInBatch is Request for a frame that CanBatch has accepted, within [Pipeline.Batch]. The connection's
 // own goroutine must wait meanwhile.
 func (c *Conn) RequestInBatch(frame []byte) error {
-	c.willWork = false
+	c.willWork, c.inBatch = false, true
 	err := c.Request(frame)
-	c.willWork = true
+	c.willWork, c.inBatch = true, false
 	return err
 }

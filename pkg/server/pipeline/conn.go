@@ -70,6 +70,7 @@ type Conn struct {
 	// Only for the goroutine that calls Request: it will call Work; it must, because it has
 	// submitted a write; and it may wait for the disk then.
 	willWork, working, patient bool
+	inBatch                    bool     // CanBatch has seen the proof for the request
 	expected                   [][]byte // used by Expect
 
 	answering outcome // memory for finish; only with p.mu locked for writing
@@ -193,7 +194,7 @@ func (c *Conn) Work() {
 
 // Request handles one frame of a connected client. Call it from the goroutine that called
 // Connect. The caller may use the frame again afterwards, unless its memory was reserved.
-// An error closes the connection.
+// It may wait for proof of a quorum. An error closes the connection.
 func (c *Conn) Request(frame []byte) error {
 	d := jute.NewDecoder(frame)
 	req := request{received: c.p.clock(), memory: c.arrived()}
@@ -225,8 +226,10 @@ func (c *Conn) handle(req *request) error {
 	if !c.mayRequest() {
 		return c.unauthenticated(req)
 	}
-	if c.lacksProof(req.received) {
-		return errNoProof
+	if !c.inBatch && c.lacksProof(req.received) {
+		if err := c.awaitProof(req.received); err != nil {
+			return err
+		}
 	}
 	if cur := c.term.Load(); !c.touch(req) {
 		c.skipped.Store(true)

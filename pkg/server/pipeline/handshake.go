@@ -30,7 +30,7 @@ func (c *Conn) Connect(ctx context.Context, frame []byte) error {
 		return c.identityErr
 	}
 	cur := c.p.awaitTerm(ctx)
-	if cur == nil || cur.leading() && c.p.cfg.LeaderIdle || c.p.outOfContact(cur, c.p.clock()) > 0 {
+	if cur == nil || cur.leading() && c.p.cfg.LeaderIdle || !c.awaitContact(cur) {
 		c.p.m.NotServingClosed.Inc()
 		return errNotServing
 	}

@@ -9,8 +9,8 @@ import (
 // All of them together may have as many bytes as Config.RequestMemory.
 type heldOutput struct {
 	p        *Pipeline
-	deadline time.Duration // on the pipeline's clock
-	timer    *time.Timer   // closes the connection at the deadline
+	deadline time.Duration // see holdLimit
+	timer    *time.Timer   // closes the connection after Config.HoldTime, or at the deadline
 
 	mu      sync.Mutex
 	frames  [][]byte

@@ -77,16 +77,24 @@ func (c *Conn) beginHold(cur *term) bool {
 	if cur.leading() && errors.Is(cur.sessions.CheckOwner(id, c.p.cfg.Self), proto.ErrSessionMoved) {
 		return false
 	}
-	left := min(c.p.cfg.HoldTime, c.holdLimit(cur)-c.p.clock())
+	now, limit := c.p.clock(), c.holdLimit(cur)
+	left := min(c.p.cfg.HoldTime, limit-now)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if left <= 0 || c.closed.Load() {
 		return false
 	}
-	out := &heldOutput{p: c.p, deadline: c.p.clock() + left}
-	out.timer = time.AfterFunc(left, func() {
+	out := &heldOutput{p: c.p, deadline: limit}
+	end := func() {
 		if out.drop() {
 			c.Close()
+		}
+	}
+	out.timer = time.AfterFunc(left, func() {
+		if fired := c.p.clock(); fired > now+left+lateTimer { // the election has stood still with this process
+			time.AfterFunc(min(c.p.cfg.HoldTime, limit-fired), end)
+		} else {
+			end()
 		}
 	})
 	c.held.Store(out)

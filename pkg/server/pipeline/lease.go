@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -81,35 +80,22 @@ func (c *Conn) patienceEnd(since int64) time.Duration {
 // A hold leaves them the same. It also ends before the client may have given up: requests that it
 // left behind must not be executed after those that it sends to another server.
 func (c *Conn) holdLimit(cur *term) time.Duration {
-	p := c.p
-	since := p.contact.quorum.Load()
-	if since == 0 {
+	if c.p.contact.quorum.Load() == 0 {
 		return 0
 	}
-	switch pending := c.lease.pending.Load(); {
-	case cur.leading(), cur.local != nil && cur.local.Known(c.Session()): // this server has the timer
-	case pending <= p.contact.touched.Load():
-		since = min(since, pending)
-	default:
-		since = min(since, c.lease.since.Load())
-	}
+	since := c.leaseStart(cur)
 	c.lease.since.Store(since)
 	return c.patienceEnd(min(since, c.lease.answered.Load()))
 }
 
-var errNoProof = errors.New("this server has not heard from a quorum for a third of the session timeout")
-
-// outOfContact returns the age of the last proof that a quorum hears this server, or 0 if that is recent.
-func (p *Pipeline) outOfContact(cur *term, now time.Duration) time.Duration {
-	age := now - max(time.Duration(p.contact.quorum.Load()), cur.began)
-	if cur.Heartbeat == 0 || age <= max(6*cur.Heartbeat, p.cfg.TickTime*2/3) {
-		return 0
+// leaseStart returns since when any leader's timer for the session runs, at the earliest.
+func (c *Conn) leaseStart(cur *term) int64 {
+	since := c.p.contact.quorum.Load()
+	switch pending := c.lease.pending.Load(); {
+	case cur.leading(), cur.local != nil && cur.local.Known(c.Session()): // this server has the timer
+		return since
+	case pending <= c.p.contact.touched.Load():
+		return min(since, pending)
 	}
-	return age
-}
-
-// lacksProof reports whether the client must go to another server, because its session could soon expire
-// unnoticed. It pings after a third of its timeout, so a third is left. This works even if the consensus is blocked.
-func (c *Conn) lacksProof(now time.Duration) bool {
-	return !c.termless.Load() && c.p.outOfContact(c.term.Load(), now) > c.SessionTimeout()/3
+	return min(since, c.lease.since.Load())
 }

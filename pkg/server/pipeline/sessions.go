@@ -123,7 +123,6 @@ func (p *Pipeline) expiryPause() time.Duration { return max(p.cfg.TickTime/2, 10
 // expireLoop closes sessions that were silent for longer than their timeout. Time in which this server did
 // not run, or heard no quorum, does not count: their clients may have talked to other servers.
 func (p *Pipeline) expireLoop(cur *term) {
-	const late = 500 * time.Millisecond
 	for last := p.clock(); ; {
 		select {
 		case <-cur.stop:
@@ -131,7 +130,7 @@ func (p *Pipeline) expireLoop(cur *term) {
 		case <-periodic.After(p.expiryPause()):
 		}
 		now := p.clock()
-		if passed := now - last; passed > p.expiryPause()*17/16+late || p.outOfContact(cur, now) > 0 {
+		if passed := now - last; p.pausedWithin(passed) || p.outOfContact(cur, now) > 0 {
 			cur.sessions.Postpone(passed.Milliseconds(), now.Milliseconds())
 		}
 		last = now

@@ -18,6 +18,7 @@ type term struct {
 	local    *localTracker // nil without local sessions
 	syncs    syncQueue     // syncs that a learner has forwarded to the leader
 	stop     chan struct{} // closed when the term ends
+	pauses   pauses
 
 	mu    sync.RWMutex // locked for reading while work is submitted
 	ended bool
@@ -87,6 +88,9 @@ func (p *Pipeline) beginTerm(t quorum.Term) {
 	if p.cfg.LocalSessions {
 		cur.local = session.NewLocal[zab.Sid](p.cfg.TickTime.Milliseconds())
 		p.wg.Go(func() { p.expireLocalLoop(cur) })
+	}
+	if t.Heartbeat > 0 {
+		p.wg.Go(func() { p.watchPauses(cur) })
 	}
 	if cur.leading() {
 		cur.sessions = p.newTracker()
