@@ -77,6 +77,7 @@ type conn struct {
 	turn          turn
 	writeDeferred bool   // the reader will call flush
 	writing       bool   // a goroutine is writing, or will
+	shrinking     bool   // see shrinkLater
 	closing       bool   // close the connection after the output was written
 	failed        bool   // writes are impossible
 	resume        func() // to be called when the output is not full any more; may be nil
@@ -204,6 +205,7 @@ func (c *conn) serve(ctx context.Context, r *bufio.Reader, head [4]byte) error {
 	}
 	c.pc.WillWork()
 	var buf []byte
+	narrow := r
 	for {
 		first := !wholeFrame(r)
 		if first {
@@ -213,7 +215,14 @@ func (c *conn) serve(ctx context.Context, r *bufio.Reader, head [4]byte) error {
 		if err := c.pause(); err != nil {
 			return err
 		}
-		if first { // otherwise nothing is read from the socket
+		if r.Buffered() == 0 && (r != narrow || cap(buf) > smallBuffer) {
+			if idle, err := c.idles(r); err != nil {
+				return err
+			} else if idle {
+				r, buf = narrow, nil
+			}
+		}
+		if first && !wholeFrame(r) { // otherwise nothing is read from the socket
 			c.setDeadline(c.pc.SessionTimeout())
 		}
 		if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -458,6 +467,7 @@ func (c *conn) written(err error) (more bool) {
 		c.progress.unread.Store(0)
 	}
 	c.writing = false
+	c.shrinkLater()
 	if c.closing || c.failed {
 		c.closeWritten() // this also ends the reader
 	}

@@ -44,6 +44,7 @@ type Conn struct {
 	how         LoginFacts // of the logins that gave auth
 	queue       []request  // requests without an answer; the first one waits for its outcome
 	queueMemory backing.Array[request]
+	shrinking   bool        // a timer will call shrink
 	stalled     bool        // the queue waits for the output, and does not count as outstanding
 	holdsWrites bool        // the queue has writes that are not submitted yet; see order.go
 	handshake   *handshake  // nil unless the handshake waits for the ensemble
@@ -70,8 +71,7 @@ type Conn struct {
 	// Only for the goroutine that calls Request: it will call Work; it must, because it has
 	// submitted a write; and it may wait for the disk then.
 	willWork, working, patient bool
-	inBatch                    bool     // CanBatch has seen the proof for the request
-	expected                   [][]byte // used by Expect
+	inBatch                    bool // CanBatch has seen the proof for the request
 
 	answering outcome // memory for finish; only with p.mu locked for writing
 

@@ -87,6 +87,7 @@ type Pipeline struct {
 	memory     memory
 	frames     sync.Pool     // of *reusedFrame
 	encoders   sync.Pool     // of *replyEncoder
+	paths      sync.Pool     // of *[][]byte, for Expect
 	multiReads chan struct{} // a semaphore: limits the multiReads that run at the same time
 	bucket     *bucket       // nil without a ConnThrottle
 	throttle   *throttle     // nil without a RequestThrottle

@@ -11,13 +11,18 @@ import (
 // length before it and the last one may be incomplete. The znodes that they read are fetched from memory
 // together, which is faster in a large tree. Call it from the goroutine that calls Request.
 func (c *Conn) Expect(first, more []byte) {
-	paths := appendReadPaths(appendReadPath(c.expected[:0], first), more)
+	memory, ok := c.p.paths.Get().(*[][]byte)
+	if !ok {
+		memory = new([][]byte)
+	}
+	paths := appendReadPaths(appendReadPath(*memory, first), more)
 	if len(paths) > 1 && c.p.mu.TryRLock() {
 		tree.Prefetch(c.p.tree, paths)
 		c.p.mu.RUnlock()
 	}
 	clear(paths) // not to keep the frames in memory
-	c.expected = paths
+	*memory = paths[:0]
+	c.p.paths.Put(memory)
 }
 
 // appendReadPaths appends the paths that the requests in frames read.

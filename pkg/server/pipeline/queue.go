@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/server/internal/backing"
 	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -57,8 +58,8 @@ func (req *request) matches(o *outcome) bool {
 	return req.Xid == o.xid && req.open() && !req.held && (req.Op == proto.OpSync) == o.sync
 }
 
-// keepQueue is the greatest capacity of a queue that is kept for later use.
-const keepQueue = 128
+// The greatest capacities of an empty queue that are kept: for [backing.KeepFor], and for ever.
+const keepQueue, smallQueue = 128, 4
 
 // An outcome is the result of the write or sync xid; t and res are nil for a sync.
 type outcome struct {
@@ -249,6 +250,9 @@ func (c *Conn) next() (request, bool) {
 	if len(c.queue) == 0 {
 		if len(c.queueMemory) > keepQueue {
 			c.queue, c.queueMemory = nil, nil
+		} else if len(c.queueMemory) > smallQueue && !c.shrinking {
+			c.shrinking = true
+			time.AfterFunc(backing.KeepFor, c.shrink)
 		}
 		c.p.stats.sessions.Add(-1)
 	}
@@ -257,6 +261,15 @@ func (c *Conn) next() (request, bool) {
 		c.progress.Broadcast()
 	}
 	return req, true
+}
+
+// shrink gives the memory of an empty queue back.
+func (c *Conn) shrink() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.shrinking = false; len(c.queue) == 0 {
+		c.queue, c.queueMemory = nil, nil
+	}
 }
 
 // dequeued counts a request that was removed from its queue.
