@@ -34,6 +34,7 @@ type disk struct {
 	durable func(mark uint64) // everything up to mark is on disk
 	failed  func(error)       // called once; no work is done after it
 	acks    func() bool       // this server acknowledges proposals now; nil for never
+	leave   func()            // ends the help of its goroutine after a sync
 
 	// Used by whoever has set busy.
 	dirty bool // something is appended and not synced
@@ -56,6 +57,7 @@ type base interface {
 
 func newDisk(log Log, b base, m *metrics.Metrics, helpers *workqueue.Helpers, durable func(uint64), failed func(error)) *disk {
 	d := &disk{helpers: helpers, log: log, base: b, m: m, durable: durable, failed: failed}
+	d.leave = func() { helpers.Leave(false, d.waiting) }
 	d.work = sync.NewCond(&d.mu)
 	return d
 }
@@ -103,7 +105,7 @@ func (d *disk) run() {
 		} else {
 			d.helpers.Enter(false)
 			d.durable(mark)
-			d.helpers.Leave(false, d.waiting)
+			d.leave()
 		}
 		d.mu.Lock()
 	}

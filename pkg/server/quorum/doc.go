@@ -16,8 +16,10 @@
 //	acceptor   one for each address while leading, and one for each greeting
 //	link       a reader and a writer for each learner, or for the leader
 //
-// The loop waits only for [Machine.Snapshot]. Locks are held for a few
-// instructions, none while another is taken.
+// The loop waits only for [Machine.Term]. The readers of links and the disk
+// goroutine never prepare or apply transactions, so a costly request cannot
+// make a server look dead. Locks are held for a few instructions, none while
+// another is taken.
 //
 // # Reading order
 //

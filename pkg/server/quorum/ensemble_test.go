@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/jute"
+	"github.com/zkctl/zkctl/pkg/server/workqueue"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -45,6 +46,8 @@ type node struct {
 // memory is the disk and the tree of a server. It implements Log and Machine for tests. The
 // tree has a znode for each proposal. Apache ZooKeeper can read its snapshots.
 type memory struct {
+	stage workqueue.Stage // see Helpers
+
 	mu sync.Mutex
 
 	// The disk. Base and log survive a crash.

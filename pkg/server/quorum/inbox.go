@@ -101,6 +101,14 @@ func (b *inbox) Help(bool) bool {
 	return did
 }
 
+// leave replaces [workqueue.Helpers.Leave] for a helper whose absence looks like a failure of this
+// server. It processes the events, and wakes the machine's goroutines for the rest: one transaction
+// can take seconds to prepare or apply, or wait that long for the tree.
+func (b *inbox) leave() {
+	b.Help(false)
+	b.helpers.Pause()
+}
+
 // flushLater makes unlock write the packets that are queued on a link; turn is locked.
 func (b *inbox) flushLater(l *link) {
 	if !slices.Contains(b.unsent, l) {

@@ -49,6 +49,7 @@ type link struct {
 	pace    pace
 	loss    tcploss.Meter
 	sampled time.Time // when loss took its last sample
+	heard   time.Time // when bytes were last seen to arrive
 
 	ownLeader bool // it leads to a leader that is known to run zkctl; likewise
 

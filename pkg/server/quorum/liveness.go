@@ -13,7 +13,27 @@ import (
 func (p *Peer) noteArrivals() {
 	for sid, l := range p.links {
 		if l.conn.arrived.Swap(false) {
+			l.heard = p.counts.now
 			p.zab.Heard(sid)
+		}
+	}
+}
+
+// noteUnread tells zab of links whose bytes wait in the socket. Their reader is behind, for instance
+// because many clients take the processors, and that is not the silence of the other side. A learner
+// then sends a PING for those that it has not answered.
+func (p *Peer) noteUnread(now time.Time) {
+	if p.cfg.Heartbeat == 0 || !p.place.Serving {
+		return
+	}
+	for sid, l := range p.links {
+		if now.Sub(l.heard) < p.cfg.Heartbeat || !hasUnread(socketOf(l.conn.Conn)) {
+			continue
+		}
+		l.heard = now
+		p.zab.Heard(sid)
+		if p.place.Role != zab.Leading {
+			p.pingLeader(l, packet{kind: typePing, zxid: unaskedPing})
 		}
 	}
 }

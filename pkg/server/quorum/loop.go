@@ -99,6 +99,7 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 	p.disk = newDisk(log, machine, cfg.Metrics, p.helpers, p.onDurable, p.onDiskFailure)
 	p.helpers.Add(p.inbox, p.disk)
 	p.disk.acks = func() bool { return !p.observing.Load() }
+	p.disk.leave = p.inbox.leave // a disk that is not served counts as stalled
 	p.publish()
 	return p, nil
 }
@@ -185,6 +186,7 @@ func (p *Peer) advance(now time.Time) {
 	}
 	p.ahead = max(p.ahead-due, 1)
 	p.noteArrivals()
+	p.noteUnread(now)
 	p.noteLoss(now)
 	for ; due > 0 && p.failure == nil; due-- {
 		p.zab.Tick()
@@ -245,6 +247,7 @@ func (p *Peer) fail(err error) {
 // onNotification passes a notification to the loop. The readers of the election port call
 // it.
 func (p *Peer) onNotification(n zab.Packet) bool {
+	defer p.inbox.signal() // the helpers may be busy for long
 	return p.inbox.putWhenRoom(1, func() {
 		if err := p.zab.Step(n); err != nil {
 			p.log.Debug("notification refused", "err", err)

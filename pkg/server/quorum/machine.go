@@ -19,8 +19,9 @@ type Machine interface {
 	// The machine applies them in the background.
 	Commit([]zab.Proposal)
 
-	// Snapshot returns the state after everything passed to Commit; it waits until that is
-	// applied. The result is written to a learner later, while the machine continues.
+	// Snapshot returns the state after everything passed to Commit. If that is not
+	// applied yet, the methods of the result wait for it. They are called from the goroutine
+	// of a learner's connection, while the machine continues.
 	Snapshot() (Snapshot, error)
 
 	// Receive reads a snapshot stream (session table, ACL table and znodes, as in a SNAP)

@@ -30,8 +30,8 @@ type linkReader struct {
 	helping bool
 }
 
-// read passes the packets of a link to the loop until the link ends. It helps with the work
-// that they cause before it waits for more.
+// read passes the packets of a link to the loop until the link ends. It does the loop's work
+// for them before it waits for more, but never the machine's.
 func (p *Peer) read(l *link, limit int) error {
 	r := &linkReader{p: p, l: l, burst: new(burst)}
 	defer r.pause()
@@ -105,12 +105,12 @@ func (r *linkReader) pass() bool {
 	return open
 }
 
-// pause is pass before the reader waits. It also does the work that others expect from a helper.
+// pause is pass before the reader waits. It also processes the events in the inbox.
 func (r *linkReader) pause() bool {
 	open := r.pass()
 	if r.helping {
 		r.helping = false
-		r.p.helpers.Leave(false, nil)
+		r.p.inbox.leave()
 	}
 	return open
 }

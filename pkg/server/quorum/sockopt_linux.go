@@ -34,3 +34,15 @@ func shortestRoundTrip(conn *net.TCPConn) (shortest time.Duration, known bool) {
 	})
 	return shortest, known
 }
+
+// hasUnread reports whether received bytes wait in a socket, which may be nil.
+func hasUnread(conn *net.TCPConn) bool {
+	if conn == nil {
+		return false
+	}
+	n := 0
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { n, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	}
+	return n > 0
+}

@@ -13,3 +13,6 @@ func dropDeadConnections(_, _ string, _ syscall.RawConn) error { return nil }
 
 // shortestRoundTrip is known only on Linux.
 func shortestRoundTrip(*net.TCPConn) (shortest time.Duration, known bool) { return 0, false }
+
+// hasUnread is known only on Linux.
+func hasUnread(*net.TCPConn) bool { return false }
