@@ -78,7 +78,7 @@ type Pipeline struct {
 	replaced   atomic.Int64 // likewise
 	treeLimit  atomic.Int64 // see LimitTree
 	fuzzy      bool         // the tree may be newer than its zxid; see checkDigest
-	membership membership
+	membership atomic.Pointer[membership]
 	writers    writers.Writers // counted with mu locked
 	// preparerWaits says that the preparer waits for mu; see preparerLock.
 	preparerWaits atomic.Bool

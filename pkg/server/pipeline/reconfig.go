@@ -108,11 +108,16 @@ func (p *preparer) reconfig(w *write, t *txn.Txn) (txn.Body, error) {
 
 // SetMembership writes the ensemble's configuration to /zookeeper/config, unless that
 // already has a newer one. This is not a transaction: each server does it itself
-// (DataTree.java, initConfigInZKDatabase).
+// (DataTree.java, initConfigInZKDatabase). While the tree is in use, that is left to the apply
+// goroutine: the caller has to write the log.
 func (p *Pipeline) SetMembership(text string, version int64) {
-	p.mu.Lock()
+	p.membership.Store(&membership{text, version})
+	if !p.mu.TryLock() {
+		p.whenApplied(p.writeMembership)
+		p.applying.Wake()
+		return
+	}
 	defer p.mu.Unlock()
-	p.membership = membership{text, version}
 	p.writeMembership()
 }
 
@@ -124,12 +129,13 @@ type membership struct {
 
 // writeMembership must be called after the tree was replaced; p.mu is locked.
 func (p *Pipeline) writeMembership() {
-	if p.membership.text == "" {
+	m := p.membership.Load()
+	if m == nil || m.text == "" {
 		return
 	}
 	n, ok := p.tree.Get(tree.ConfigPath)
-	if ok && (n.Mzxid() > p.membership.version && p.cfg.Reconfigure != nil || string(n.SharedData()) == p.membership.text) {
+	if ok && (n.Mzxid() > m.version && p.cfg.Reconfigure != nil || string(n.SharedData()) == m.text) {
 		return
 	}
-	p.tree.SetConfig([]byte(p.membership.text), p.membership.version, time.Now().UnixMilli())
+	p.tree.SetConfig([]byte(m.text), m.version, time.Now().UnixMilli())
 }

@@ -13,13 +13,40 @@ import (
 
 // Snapshot implements [quorum.Machine].
 func (p *Pipeline) Snapshot() (quorum.Snapshot, error) {
-	p.drain()
 	if err := p.checkConsistent(); err != nil {
 		return nil, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.tree.Snapshot(), nil
+	s := &comingSnapshot{taken: make(chan struct{})}
+	take := func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		s.snap, s.err = p.tree.Snapshot(), p.checkConsistent()
+		close(s.taken)
+	}
+	if !p.applying.Put(applyItem{run: take}) {
+		take()
+	}
+	return s, nil
+}
+
+// A comingSnapshot is taken by the apply goroutine, after the transactions before it. The leader
+// sends its heartbeats meanwhile.
+type comingSnapshot struct {
+	taken chan struct{}
+	snap  *tree.Snapshot
+	err   error
+}
+
+func (s *comingSnapshot) Zxid() int64 {
+	<-s.taken
+	return s.snap.Zxid()
+}
+
+func (s *comingSnapshot) WriteTo(w io.Writer) (int64, error) {
+	if <-s.taken; s.err != nil {
+		return 0, s.err
+	}
+	return s.snap.WriteTo(w)
 }
 
 // CanTruncate implements [quorum.Machine].
