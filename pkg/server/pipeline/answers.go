@@ -17,6 +17,8 @@ type answers struct {
 	open  int // goroutines that apply transactions, or will write the list next
 	list  []Writer
 	spare []Writer
+
+	events int // since fired last wrote; only with Pipeline.mu locked for writing
 }
 
 // atOnce is the number of clients to which one goroutine writes, one after the other.
@@ -39,6 +41,19 @@ func (a *answers) begin() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.open++
+}
+
+// eventsAtOnce is the number of watch events that are collected at most.
+const eventsAtOnce = 1 << 16
+
+// fired counts watch events, and has other goroutines write them if they are many. One transaction
+// can fire for seconds, and a client gives up on a server that sends nothing.
+func (a *answers) fired(n int) {
+	if a.events += n; a.events >= eventsAtOnce {
+		a.events = 0
+		a.write(true)
+		a.begin()
+	}
 }
 
 // write writes what was collected. If more transactions wait, it leaves that to other

@@ -154,5 +154,6 @@ func (p *Pipeline) fire(res *tree.Result) {
 			c.event(e.Type, e.Path, res.Zxid, e.ACL)
 		})
 		p.countFired(e.Type, fired)
+		p.answers.fired(fired)
 	}
 }
