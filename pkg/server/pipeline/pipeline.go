@@ -17,7 +17,7 @@
 // Goroutines: one for each connection (executes reads, and submits writes), one that
 // prepares writes while this server leads, one that applies transactions, one that expires
 // sessions while this server leads, and one for each snapshot that is being written. The
-// goroutine that brings a write or a commit also prepares or applies it, if no other one
+// goroutine of a client that brings a write also prepares and applies, if no other one
 // does so at that time: see package workqueue.
 //
 // Lock order: Pipeline.mu, Pipeline.conns.mu, Conn.mu, term.mu, then the locks inside the
