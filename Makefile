@@ -171,7 +171,7 @@ matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, ea
 mutants: test-deps ## break the code on purpose, one way after the other: do the tests notice?
 	go run ./tools/mutants
 
-bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about an hour on a quiet machine
+bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about 20 minutes for the page on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
 	go run ./tools/bench -docs docs/reference
 

@@ -5,8 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"strings"
+	"slices"
 	"sync"
 	"time"
 
@@ -21,15 +20,20 @@ const (
 	faultsAtOnce = 3 // they mostly wait
 )
 
+// shownFaults returns one fault of each kind. The part failover has the leader that is killed.
+func shownFaults() []halfdead.Fault {
+	shown := []string{"power", "frozen", "deaf", "flapping", "large-packets", "lossy", "leader-disk", "follower-disk", "descriptors"}
+	return slices.DeleteFunc(halfdead.Faults(), func(f halfdead.Fault) bool { return !slices.Contains(shown, f.Name) })
+}
+
 // measureFaults measures what clients notice when one server fails partly.
 func (s *suite) measureFaults(ctx context.Context) error {
 	if err := testbed.Check(); err != nil {
 		s.progress("faults are not measured: %v", err)
-		s.figures.Options.SomeParts = true
 		return nil
 	}
-	faults := halfdead.Faults()
-	cells, errs, versions := make([][2]string, len(faults)), make([]error, len(faults)), make([]string, len(faults))
+	faults := shownFaults()
+	cells, errs := make([][2]string, len(faults)), make([]error, len(faults))
 	for column, l := range s.launchers { // one kind at a time, because JVMs that start slow down the others
 		var running sync.WaitGroup
 		slots := make(chan struct{}, faultsAtOnce)
@@ -38,7 +42,7 @@ func (s *suite) measureFaults(ctx context.Context) error {
 			s.progress("%s: %s", l.name, f.Text)
 			running.Go(func() {
 				defer func() { <-slots }()
-				if cells[i][column], versions[i], errs[i] = faultCells(ctx, l.launch, f); errs[i] != nil {
+				if cells[i][column], errs[i] = faultCells(ctx, l.launch, f); errs[i] != nil {
 					errs[i] = fmt.Errorf("%s, %s: %w", l.name, f.Text, errs[i])
 				}
 			})
@@ -47,20 +51,13 @@ func (s *suite) measureFaults(ctx context.Context) error {
 		if err := errors.Join(errs...); err != nil {
 			return err
 		}
-		if l.name == nameApache {
-			s.noteApache(versions[0])
-		}
-	}
-	load, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return err
 	}
 	text := "| fault | pause of writes, zkctl | sessions lost | pause of writes, Apache | sessions lost |\n|---|---|---|---|---|\n"
 	for i, f := range faults {
 		text += fmt.Sprintf("| %s | %s | %s |\n", f.Text, cells[i][0], cmp.Or(cells[i][1], none+" | "+none))
 	}
 	s.addSection("Partial failures", text+fmt.Sprintf(faultMethod, faultLasts.Seconds(), halfdead.WriteSize, halfdead.WriteEvery.Milliseconds(),
-		halfdead.SessionTimeout.Seconds(), faultsAtOnce, strings.Fields(string(load))[1]))
+		halfdead.SessionTimeout.Seconds(), faultsAtOnce))
 	return nil
 }
 
@@ -71,23 +68,15 @@ A fault is repaired after %.0f s unless its row says otherwise, so a longer paus
 
 Each server has a client that writes %d bytes every %d ms. The pause is the longest time without a write for one such client
 of a healthy server. Each server also has an idle client that holds a lock with a session of %.0f s, and may move. Its session is lost if it
-expires, or if the client has no connection for that long. Where the others freeze, the times count from when they continue, and sessions
-are not counted. All clients use zkctl's Go library.
-
-%d ensembles ran at once. The machine's load average over the last five minutes was %s. A load above the number of cores
-lengthens the pauses.
+expires, or if the client has no connection for that long. All clients use zkctl's Go library. %d ensembles ran at once.
 `
 
-// faultCells returns the pause and the lost sessions for a fault, and the version of the servers.
-func faultCells(ctx context.Context, launch launcher, f halfdead.Fault) (cells, version string, err error) {
+// faultCells returns the pause and the lost sessions for a fault.
+func faultCells(ctx context.Context, launch launcher, f halfdead.Fault) (string, error) {
 	e, err := halfdead.Start(ctx, f.Options(halfdead.Options{Servers: faultServers, Launch: launch}))
 	if err != nil {
-		return "", "", err
+		return "", err
 	}
 	r, err := e.Inflict(ctx, f, faultLasts, nil)
-	lost := fmt.Sprintf("%d of %d", len(r.Lost), faultServers)
-	if f.Outage {
-		lost = none
-	}
-	return fmt.Sprintf("%.1f s | %s", r.Pause.Seconds(), lost), e.Version, errors.Join(err, e.Close())
+	return fmt.Sprintf("%.1f s | %d of %d", r.Pause.Seconds(), len(r.Lost), faultServers), errors.Join(err, e.Close())
 }

@@ -3,10 +3,8 @@ package main
 import (
 	"bytes"
 	_ "embed"
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
@@ -15,41 +13,44 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/zkctl/zkctl/pkg/bench"
 )
 
 // figures is everything that was measured. A part that was not measured is empty.
 type figures struct {
-	Machine machine
-	Options optionsUsed
-	Tables  []*table
-	// Single has figures by name, and then by the name of the servers.
-	Single map[string]map[string]float64
+	Origin origin
 
-	RestartZnodes  int
-	SnapshotZnodes int
-	MostZnodes     int   // of the curve Znodes
-	Snapshot       curve // latency in ms by percentile
-	// These have the processor time of a request in µs.
-	Connections, Watches, Znodes curve
+	Tree     int // znodes of the warm servers
+	Warm     []warmth
+	Requests []row
+	Rate     rateTable
+
+	RestartZnodes int
+	// Single has the figures of one server by name, and then by the name of the server.
+	Single map[string]map[string]float64
 
 	Sections []section // of the parts that write their own text
 }
 
-// machine describes where the figures are from.
-type machine struct {
-	Date   string
-	CPU    string
-	Cores  int
-	Memory int64 // bytes
-	Kernel string
-	Apache string // the version of its server, "" if it was not measured
+// origin describes where the figures are from.
+type origin struct {
+	Date, Command string
+	Zkctl, Apache string // versions; Apache is "" if it was not measured
+
+	CPU             string
+	Cores, MemoryGB int
+	Kernel          string
+	Load            string // the average of the minute before the run
 }
 
-type optionsUsed struct {
-	Arguments []string // of the command
-	SomeParts bool     // other parts were left out or have failed
+// A section is a part of the page that starts with a heading of the second level.
+type section struct {
+	Title string
+	Text  string // Markdown, without the heading
+}
+
+// addSection adds a section to the page. Its text must describe its own method.
+func (s *suite) addSection(title, text string) {
+	s.figures.Sections = append(s.figures.Sections, section{title, strings.TrimSpace(text)})
 }
 
 func (f *figures) set(name, servers string, value float64) {
@@ -62,33 +63,8 @@ func (f *figures) set(name, servers string, value float64) {
 	f.Single[name][servers] = value
 }
 
-// curve has a value of each series for each X, or for the first ones.
-type curve struct {
-	X      []float64
-	Series []series
-	Warm   []warmth
-}
-
-type series struct {
-	Name string
-	Y    []float64
-}
-
-// add adds the value at the n-th X.
-func (c *curve) add(name string, n int, y float64) {
-	for i := range c.Series {
-		if s := &c.Series[i]; s.Name == name && len(s.Y) == n-1 {
-			s.Y = append(s.Y, y)
-			return
-		}
-	}
-	if n == 1 {
-		c.Series = append(c.Series, series{Name: name, Y: []float64{y}})
-	}
-}
-
-func describeMachine() machine {
-	m := machine{Date: time.Now().UTC().Format(time.DateOnly), Cores: runtime.NumCPU(), CPU: runtime.GOARCH}
+func describeMachine() origin {
+	m := origin{Date: time.Now().UTC().Format(time.DateOnly), Cores: runtime.NumCPU(), CPU: runtime.GOARCH}
 	if text, err := os.ReadFile("/proc/cpuinfo"); err == nil {
 		for line := range strings.Lines(string(text)) {
 			if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
@@ -99,7 +75,8 @@ func describeMachine() machine {
 	}
 	var info syscall.Sysinfo_t
 	if syscall.Sysinfo(&info) == nil {
-		m.Memory = int64(info.Totalram) * int64(info.Unit)
+		m.MemoryGB = int(int64(info.Totalram) * int64(info.Unit) / 1e9)
+		m.Load = fmt.Sprintf("%.1f", float64(info.Loads[0])/(1<<16))
 	}
 	var name unix.Utsname
 	if unix.Uname(&name) == nil {
@@ -108,63 +85,24 @@ func describeMachine() machine {
 	return m
 }
 
-// device is a disk or a partition.
-type device struct{ name, path string }
-
-// blockDevice returns the device of the file system that has a directory.
-func blockDevice(dir string) (device, error) {
-	var stat unix.Stat_t
-	if err := unix.Stat(dir, &stat); err != nil {
-		return device{}, fmt.Errorf("%s: %w", dir, err)
-	}
-	path, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(stat.Dev), unix.Minor(stat.Dev)))
-	if err != nil {
-		return device{}, fmt.Errorf("%s is on no block device of its own; set TMPDIR to a directory on a disk: %w", dir, err)
-	}
-	return device{name: filepath.Base(path), path: path}, nil
-}
-
-// switches returns how often the threads of a process have been scheduled.
-func switches(p bench.Process) (n int64, err error) {
-	files, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", p))
-	if err != nil || len(files) == 0 {
-		return 0, errors.Join(err, fmt.Errorf("process %d has ended", p))
-	}
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			continue // the thread has ended
-		}
-		for line := range strings.Lines(string(text)) {
-			if name, value, _ := strings.Cut(line, ":"); strings.HasSuffix(name, "voluntary_ctxt_switches") {
-				count, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
-				if err != nil {
-					return 0, fmt.Errorf("%s: %w", file, err)
-				}
-				n += count
-			}
-		}
-	}
-	return n, nil
-}
-
 //go:embed benchmarks.md.tmpl
 var pageText string
 
-// page returns docs/reference/benchmarks.md with the sections that were measured. mergePage adds their origin.
+// page returns docs/reference/benchmarks.md with the sections that were measured.
 func (f *figures) page() ([]byte, error) {
 	t, err := template.New("benchmarks.md").Funcs(template.FuncMap{
-		"count":   count,
-		"servers": serversText,
-		"warm":    warmText,
-		"single": func(name, servers, format string) string {
-			v, ok := f.Single[name][servers]
-			if !ok {
-				return none
+		"count":  count,
+		"figure": figure,
+		"warm":   warmText,
+		"single": func(name, format string) string {
+			cells := []string{none, none}
+			for i, server := range []string{nameZkctl, nameApache} {
+				if v, ok := f.Single[name][server]; ok {
+					cells[i] = fmt.Sprintf(format, v)
+				}
 			}
-			return fmt.Sprintf(format, v)
+			return strings.Join(cells, " | ")
 		},
-		"has": func(name string) bool { return len(f.Single[name]) > 0 },
 	}).Parse(pageText)
 	if err != nil {
 		return nil, err

@@ -49,19 +49,16 @@ func (s *suite) measureHerd(ctx context.Context) error {
 		defer l.close()
 	}
 	text := fmt.Sprintf("%s clients watch a znode whose children have %d KB of names. A child is added, and each client lists\nthem again, %s.\n"+
-		"In the second case, another child is added or removed every 5 ms meanwhile. Each case starts a new server.\n\n"+
-		"| list | server | clients disconnected | peak memory | processor time | until all have the list |\n|---|---|---|---|---|---|\n",
+		"Another child is added or removed every 5 ms meanwhile. The server is new, and alone.\n\n"+
+		"| server | clients disconnected | peak memory | processor time | until all have the list |\n|---|---|---|---|---|\n",
 		count(herdClients), herdChildren*(herdNameSize+4)/1000, network)
-	for _, list := range []string{"changes once", "keeps changing"} {
-		for _, launcher := range s.launchers {
-			s.progress("%s, the list %s", launcher.name, list)
-			r, err := s.herd(ctx, launcher, l, list == "keeps changing")
-			if err != nil {
-				return fmt.Errorf("%s: %w", launcher.name, err)
-			}
-			text += fmt.Sprintf("| %s | %s | %s | %s MB | %.1f s | %.1f s |\n",
-				list, launcher.name, count(int(r.lost)), count(float64(r.peak)/1e6), r.cpu.Seconds(), r.took.Seconds())
+	for _, launcher := range s.launchers {
+		s.progress("%s: %d clients list the children", launcher.name, herdClients)
+		r, err := s.herd(ctx, launcher, l)
+		if err != nil {
+			return fmt.Errorf("%s: %w", launcher.name, err)
 		}
+		text += fmt.Sprintf("| %s | %s | %s MB | %.1f s | %.1f s |\n", launcher.name, count(int(r.lost)), count(float64(r.peak)/1e6), r.cpu.Seconds(), r.took.Seconds())
 	}
 	s.addSection("Many clients list the same children", text)
 	return nil
@@ -74,7 +71,7 @@ func (s *suite) startBehind(ctx context.Context, launcher namedLauncher, l *link
 		return nil, nil, err
 	}
 	if l == nil {
-		g, err := start(ctx, launcher.name, dir, launcher.launch, 1, "")
+		g, err := start(ctx, launcher.name, dir, launcher.launch, 1)
 		return g, new(net.Dialer).DialContext, err
 	}
 	const port = 2181
@@ -88,8 +85,8 @@ func (s *suite) startBehind(ctx context.Context, launcher namedLauncher, l *link
 	return g, l.dial, nil
 }
 
-// awaitVersion waits until a server serves, and returns its version.
-func awaitVersion(ctx context.Context, dial dialer, address string) (string, error) {
+// awaitBehind waits until a server that was started by startBehind serves.
+func awaitBehind(ctx context.Context, dial dialer, address string) error {
 	for {
 		nc, err := dial(ctx, "tcp", address)
 		if err == nil {
@@ -97,17 +94,17 @@ func awaitVersion(ctx context.Context, dial dialer, address string) (string, err
 			_, _ = io.WriteString(nc, "srvr") // the answer shows a failure
 			text, _ := io.ReadAll(nc)
 			_ = nc.Close()
-			if version, ok := strings.CutPrefix(string(text), "Zookeeper version: "); ok {
-				return version[:strings.IndexAny(version+"-", "-, ")], nil
+			if strings.HasPrefix(string(text), "Zookeeper version: ") {
+				return nil
 			}
 		}
 		if ended := sleep(ctx, 50*time.Millisecond); ended != nil {
-			return "", fmt.Errorf("%s does not serve: %w", address, errors.Join(err, ended))
+			return fmt.Errorf("%s does not serve: %w", address, errors.Join(err, ended))
 		}
 	}
 }
 
-func (s *suite) herd(ctx context.Context, launcher namedLauncher, l *link, changing bool) (r herdResult, err error) {
+func (s *suite) herd(ctx context.Context, launcher namedLauncher, l *link) (r herdResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	g, dial, err := s.startBehind(ctx, launcher, l)
@@ -117,12 +114,8 @@ func (s *suite) herd(ctx context.Context, launcher namedLauncher, l *link, chang
 	if err != nil {
 		return r, err
 	}
-	version, err := awaitVersion(ctx, dial, g.addresses[0])
-	if err != nil {
+	if err := awaitBehind(ctx, dial, g.addresses[0]); err != nil {
 		return r, err
-	}
-	if g.name == nameApache {
-		s.figures.Machine.Apache = version
 	}
 	admin, err := client.Open(ctx, client.Config{Servers: g.addresses, Dial: dial, Timeout: herdTimeout})
 	if err != nil {
@@ -160,9 +153,7 @@ func (s *suite) herd(ctx context.Context, launcher namedLauncher, l *link, chang
 	if _, err := admin.Create(ctx, child(herdChildren), nil); err != nil {
 		return r, err
 	}
-	if changing {
-		go keepChanging(ctx, admin, child(herdChildren+1))
-	}
+	go keepChanging(ctx, admin, child(herdChildren+1))
 	listers.Wait()
 	r.took, r.lost = time.Since(began), lost.Load()
 	after, err2 := p.CPU()

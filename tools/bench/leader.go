@@ -32,7 +32,7 @@ type change struct {
 
 // measureLeader measures what clients notice when the leader is killed or moved.
 func (s *suite) measureLeader(ctx context.Context) error {
-	groups, err := s.start(ctx, 3, "")
+	groups, err := s.start(ctx, 3)
 	defer endAll(groups)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (s *suite) watchChange(ctx context.Context, g *group, addresses []string, e
 	var benches []*bench.Bench
 	defer func() { err = errors.Join(err, closeAll(ctx, benches)) }()
 	for i, clients := range []int{changeIdlers, changeWriters} {
-		b, err := g.openAt(ctx, addresses, job{as: shape{clients, 1}, size: valueSize, keys: 10}, true)
+		b, err := g.openAt(ctx, addresses, job{as: shape{clients, 1}, keys: 10}, true)
 		if err != nil {
 			return c, err
 		}

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zkctl/zkctl/test/ensemble"
 )
 
 func main() {
@@ -30,17 +32,14 @@ func main() {
 type options struct {
 	parts            []string
 	duration, warmup time.Duration
+	rateDuration     time.Duration
 	mostWarmup       time.Duration
-	servers          []int // of the parts table and values
-	tree             int   // znodes of the part table
+	tree             int // znodes of the parts table and rate
 	rounds           int
-	znodes           int // of the parts restart and snapshot
-	most             int // of the part znodes
-	mostApache       int // the same for Apache's server, whose heap is limited
+	znodes           int // of the part restart
 	docs, json, from string
-	withJava         bool
-	apache           string   // "3.9" or "installed"
-	binary, floor    string   // executables; "" to build them
+	apache           string   // a release; "" for none
+	binary           string   // "" to build it
 	arguments        []string // the flags that decide what is measured
 }
 
@@ -49,23 +48,17 @@ type part struct {
 	name    string
 	usage   string
 	measure func(*suite, context.Context) error
+	warm    bool // it uses warmEnsembles
 }
 
 func parts() []part {
 	return []part{
-		{"table", "requests per second, latencies, CPU and system calls, beside the floor", (*suite).measureTables},
-		{"disk", "disk writes for each write of a lone client", (*suite).measureDisk},
-		{"idle", "wake-ups of an idle server", (*suite).measureIdle},
-		{"failover", "time without writes, and lost connections, when the leader is killed or moved", (*suite).measureLeader},
-		{"faults", "time without writes, and lost sessions, when a server loses power, its link or its disk; needs root", (*suite).measureFaults},
-		{"restart", "CPU time of a restart, and memory after it", (*suite).measureRestart},
-		{"snapshot", "latencies while a snapshot is written", (*suite).measureSnapshot},
-		{"watches", "CPU of requests, by the number of watches", (*suite).measureWatches},
-		{"connections", "CPU of requests, by the number of connections", (*suite).measureConnections},
-		{"znodes", "CPU of requests, by the number of znodes", (*suite).measureZnodes},
-		{"herd", "memory while 2,000 clients list the same children over a link of 1 Gbit/s; the link needs root", (*suite).measureHerd},
-		{"values", "CPU of requests with values of 100 KB and 1 MB", (*suite).measureValues},
-		{"memory", "resident memory after values grew or were deleted, and latencies during compaction", (*suite).measureMemory},
+		{"table", "requests per second, latencies and CPU of three servers", (*suite).measureTable, true},
+		{"rate", "latencies at a fixed rate of writes, through snapshots", (*suite).measureRate, true},
+		{"restart", "time of a restart, and memory after it", (*suite).measureRestart, false},
+		{"herd", "memory while 2,000 clients list the same children over a link of 1 Gbit/s; the link needs root", (*suite).measureHerd, false},
+		{"failover", "time without writes, and lost connections, when the leader is killed or moved", (*suite).measureLeader, false},
+		{"faults", "time without writes, and lost sessions, when a server loses power, its link or its disk; needs root", (*suite).measureFaults, false},
 	}
 }
 
@@ -77,51 +70,42 @@ func parse(args []string, errOut io.Writer) (options, error) {
 		names = append(names, p.name)
 		usage += "\n" + p.name + ": " + p.usage
 	}
-	var chosen, servers string
+	var chosen string
+	releases := ensemble.ApacheReleases()
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(errOut)
 	f.StringVar(&chosen, "parts", strings.Join(names, ","), usage)
-	f.DurationVar(&o.duration, "duration", 20*time.Second, "how long each load is measured")
-	f.DurationVar(&o.warmup, "warmup", 10*time.Second, "how long each load runs before that")
-	f.DurationVar(&o.mostWarmup, "most-warmup", 90*time.Second, "how long new servers are warmed up at most, in 18 passes; at least 7 of them run")
-	f.StringVar(&servers, "servers", "3,1", "numbers of servers for the parts table and values: 3, 1 or both")
-	f.IntVar(&o.tree, "tree", 300000, "number of znodes for the part table")
-	f.IntVar(&o.rounds, "rounds", 5, "how often a measurement alternates between the kinds of servers")
-	f.IntVar(&o.znodes, "znodes", 1000000, "number of znodes for the parts restart and snapshot")
-	f.IntVar(&o.most, "most-znodes", 10000000, "largest number of znodes for the part znodes")
-	f.IntVar(&o.mostApache, "most-znodes-apache", 1000000, "the same for Apache's server, which has a heap of 1 GB")
-	f.StringVar(&o.docs, "docs", "", "write benchmarks.md and its charts to this directory; with -parts, only their sections")
+	f.DurationVar(&o.duration, "duration", 8*time.Second, "how long each load of the part table is measured")
+	f.IntVar(&o.rounds, "rounds", 4, "how often it alternates between the kinds of servers")
+	f.DurationVar(&o.rateDuration, "rate-duration", 90*time.Second, "how long the part rate measures each kind of servers")
+	f.DurationVar(&o.warmup, "warmup", time.Second, "how long each load runs before it is measured")
+	f.DurationVar(&o.mostWarmup, "most-warmup", 108*time.Second, "how long new servers are warmed up at most, in 18 passes; at least 7 of them run")
+	f.IntVar(&o.tree, "tree", 300000, "number of znodes for the parts table and rate")
+	f.IntVar(&o.znodes, "znodes", 1000000, "number of znodes for the part restart")
+	f.StringVar(&o.docs, "docs", "", "write benchmarks.md to this directory instead of printing it")
 	f.StringVar(&o.json, "json", "", "write the figures to this file")
 	f.StringVar(&o.from, "from", "", "read the figures from this file instead of measuring")
-	f.BoolVar(&o.withJava, "java", true, "measure Apache's server too")
-	f.StringVar(&o.apache, "apache", apache39, "the version of Apache's server: 3.9, which is fetched with Maven, or installed")
-	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of building the checkout")
-	f.StringVar(&o.floor, "floor", "", "use this executable instead of building tools/bench/floor")
+	f.StringVar(&o.apache, "apache", releases[len(releases)-1], "the release of Apache's server; empty to measure only zkctl")
+	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of that of make build")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
 	f.Visit(func(given *flag.Flag) {
-		if !slices.Contains([]string{"docs", "json", "from", "zkctl", "floor"}, given.Name) {
+		if !slices.Contains([]string{"docs", "json", "from", "zkctl"}, given.Name) {
 			o.arguments = append(o.arguments, "-"+given.Name+"="+given.Value.String())
 		}
 	})
-	if o.apache != apache39 && o.apache != apacheInstalled {
-		return o, fmt.Errorf("-apache %s: use %s or %s", o.apache, apache39, apacheInstalled)
-	}
 	o.parts = strings.Split(chosen, ",")
 	for _, name := range o.parts {
 		if !slices.Contains(names, name) {
 			return o, fmt.Errorf("-parts %s: no part %q; there are %s", chosen, name, strings.Join(names, ", "))
 		}
 	}
-	if o.servers = map[string][]int{"1": {1}, "3": {3}, "1,3": {1, 3}, "3,1": {3, 1}}[servers]; o.servers == nil {
-		return o, fmt.Errorf("-servers %s: use 3, 1 or 3,1", servers)
-	}
-	if f.NArg() > 0 || min(o.duration, o.mostWarmup) <= 0 || o.warmup < 0 || min(o.rounds, o.tree, o.znodes, o.most, o.mostApache) < 1 {
+	if f.NArg() > 0 || min(o.duration, o.rateDuration, o.warmup, o.mostWarmup) <= 0 || min(o.rounds, o.tree, o.znodes) < 1 {
 		return o, errors.New("unknown arguments, or values that are not above 0; see -help")
 	}
-	if o.docs != "" {
-		return o, checkWholeSections(o.parts)
+	if o.docs != "" && !slices.Equal(o.parts, names) {
+		return o, errors.New("-docs: the whole page comes from one run; leave out -parts")
 	}
 	return o, nil
 }
@@ -142,7 +126,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		if err := json.Unmarshal(text, &f); err != nil {
 			return fmt.Errorf("%s: %w", o.from, err)
 		}
-	} else if f, err = measure(ctx, o, errOut); f.Machine.Date == "" { // no part has run
+	} else if f, err = measure(ctx, o, errOut); f.Origin.Date == "" { // no part has run
 		return err
 	}
 	if ctx.Err() != nil {
@@ -158,7 +142,7 @@ func write(o options, f figures, out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		if err := replaceFile(o.json, append(text, '\n')); err != nil {
+		if err := os.WriteFile(o.json, append(text, '\n'), 0o644); err != nil {
 			return err
 		}
 	}
@@ -167,34 +151,10 @@ func write(o options, f figures, out io.Writer) error {
 		return err
 	}
 	if o.docs == "" {
-		_, err := io.WriteString(out, mergePage("", string(page), f.origin()))
+		_, err := out.Write(page)
 		return err
 	}
-	file := filepath.Join(o.docs, "benchmarks.md")
-	var old []byte
-	if f.Options.SomeParts {
-		if old, err = os.ReadFile(file); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-	}
-	return errors.Join(f.writeCharts(filepath.Join(o.docs, chartDir)), replaceFile(file, []byte(mergePage(string(old), string(page), f.origin()))))
-}
-
-// replaceFile writes a file so that the old one stays if the run is killed meanwhile.
-func replaceFile(file string, data []byte) error {
-	if err := os.WriteFile(file+".new", data, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
-}
-
-// save writes the files with what has been measured so far. A run that is cut off keeps that.
-func (s *suite) save() {
-	f := s.figures
-	f.Options.SomeParts = true
-	if err := write(s.o, f, io.Discard); err != nil {
-		s.progress("cannot write the figures: %v", err)
-	}
+	return os.WriteFile(filepath.Join(o.docs, "benchmarks.md"), page, 0o644)
 }
 
 // suite is a run of the measurements.
@@ -202,58 +162,52 @@ type suite struct {
 	o         options
 	dir       string
 	launchers []namedLauncher // zkctl, and Apache if it is measured
-	floors    []namedLauncher
+	warm      []*group        // see warmEnsembles
 	figures   figures
 	log       io.Writer
-	heapGB    int // of the Apache servers that start next
 }
 
 type namedLauncher struct {
-	name, variant string
-	launch        launcher
+	name   string
+	launch launcher
 }
 
 // measure measures all chosen parts. It goes on after a part that has failed.
 func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
+	origin := describeMachine() // before the build adds to its load
 	dir, err := os.MkdirTemp("", "zkctl-bench-")
 	if err != nil {
 		return figures{}, err
 	}
 	defer os.RemoveAll(dir)
-	if o.binary, err = executable(ctx, dir, o.binary, "./cmd/zkctl"); err != nil {
+	if o.binary, origin.Zkctl, err = executable(ctx, o.binary); err != nil {
 		return figures{}, err
 	}
-	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{name: nameZkctl, launch: zkctl(o.binary)}}, log: log, heapGB: 1}
-	if slices.Contains(o.parts, "table") || slices.Contains(o.parts, "disk") {
-		path, err := executable(ctx, dir, o.floor, "./tools/bench/floor")
+	s := &suite{o: o, dir: dir, launchers: []namedLauncher{{nameZkctl, zkctl(o.binary)}}, log: log}
+	defer func() { endAll(s.warm) }()
+	if o.apache != "" {
+		apache, err := java(o.apache)
 		if err != nil {
 			return figures{}, err
 		}
-		s.floors = floors(path)
+		s.launchers = append(s.launchers, namedLauncher{nameApache, apache})
 	}
-	if o.withJava {
-		if apache, err := java(o.apache, &s.heapGB); err != nil {
-			fmt.Fprintln(log, err)
-		} else {
-			s.launchers = append(s.launchers, namedLauncher{name: nameApache, launch: apache})
-		}
-	}
-	s.figures.Machine = describeMachine()
-	s.figures.Options = optionsUsed{Arguments: o.arguments, SomeParts: len(o.servers) == 1}
+	origin.Apache, origin.Command = o.apache, strings.Join(append([]string{"go run ./tools/bench"}, o.arguments...), " ")
+	s.figures.Origin = origin
 	var errs []error
 	for _, p := range parts() {
 		if !slices.Contains(o.parts, p.name) || ctx.Err() != nil {
-			s.figures.Options.SomeParts = true
 			continue
+		}
+		if !p.warm {
+			endAll(s.warm)
 		}
 		began := time.Now()
 		if err := p.measure(s, ctx); err != nil {
-			s.figures.Options.SomeParts = true
 			s.progress("%s has failed: %v", p.name, err)
 			errs = append(errs, fmt.Errorf("%s: %w", p.name, err))
 			continue
 		}
-		s.save()
 		s.progress("%s took %v", p.name, time.Since(began).Round(time.Second))
 	}
 	return s.figures, errors.Join(errs...)

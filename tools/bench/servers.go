@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -25,20 +24,25 @@ const patience = 5 * time.Minute
 // A launcher returns the command that runs a server with a zoo.cfg.
 type launcher func(config string) *exec.Cmd
 
-// executable returns path. If that is "", it builds a package of this checkout in dir.
-func executable(ctx context.Context, dir, path, pkg string) (string, error) {
-	if path != "" {
-		return exec.LookPath(path)
+// executable returns the path and the version of a zkctl. If path is "", it builds that of this checkout.
+func executable(ctx context.Context, path string) (found, version string, err error) {
+	if path == "" {
+		if out, err := exec.CommandContext(ctx, "make", "build").CombinedOutput(); err != nil {
+			return "", "", fmt.Errorf("make build (run this in the top folder of the checkout): %w\n%s", err, out)
+		}
+		path = "bin/zkctl"
 	}
-	path = filepath.Join(dir, filepath.Base(pkg))
-	profile := "off"
-	if filepath.Base(pkg) == "zkctl" { // as make build does
-		profile = filepath.Join(pkg, "server.pgo")
+	if found, err = filepath.Abs(path); err != nil {
+		return "", "", err
 	}
-	if out, err := exec.CommandContext(ctx, "go", "build", "-pgo", profile, "-o", path, pkg).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s (run this in the top folder of the checkout): %w\n%s", pkg, err, out)
+	out, err := exec.CommandContext(ctx, found, "version").Output()
+	if err == nil {
+		_, err = fmt.Sscanf(string(out), "zkctl %s", &version)
 	}
-	return path, nil
+	if err != nil {
+		return "", "", fmt.Errorf("%s version: %w", path, err)
+	}
+	return found, version, nil
 }
 
 // zkctl returns the launcher of the executable at path.
@@ -48,29 +52,10 @@ func zkctl(path string) launcher {
 	}
 }
 
-// floor returns a launcher of the floor at path.
-func floor(path string, flags ...string) launcher {
-	return func(config string) *exec.Cmd { return exec.Command(path, slices.Concat(flags, []string{config})...) }
-}
+var errNoJava = errors.New(`the server of Apache cannot run: apt-get install default-jre-headless libzookeeper-java maven, or use -apache ""`)
 
-// floors returns the variants of the floor. The Method of the page explains their names.
-func floors(path string) []namedLauncher {
-	return []namedLauncher{
-		{nameFloor, "direct", floor(path)}, {nameFloor, "cached", floor(path, "-direct=false")}, {nameFloor, "thread", floor(path, "-thread")},
-	}
-}
-
-// errNoJava is the reason why Apache's server is not measured.
-var errNoJava = errors.New("the server of Apache is not measured: apt-get install default-jre-headless libzookeeper-java")
-
-// The values of -apache.
-const (
-	apache39        = "3.9"
-	apacheInstalled = "installed"
-)
-
-// java returns a launcher for a version of Apache's server. It reads heapGB at each start.
-func java(version string, heapGB *int) (launcher, error) {
+// java returns a launcher for a release of Apache's server.
+func java(release string) (launcher, error) {
 	const dir = "/usr/share/java/"
 	if _, err := exec.LookPath("java"); err != nil {
 		return nil, fmt.Errorf("%w (%w)", errNoJava, err)
@@ -87,31 +72,27 @@ func java(version string, heapGB *int) (launcher, error) {
 			return nil, fmt.Errorf("%w (%w)", errNoJava, err)
 		}
 	}
-	classPath := strings.Join(path, ":")
-	if version == apache39 {
-		var err error
-		if classPath, err = ensemble.ReleaseClassPath(ensemble.Line39, classPath); err != nil {
-			return nil, fmt.Errorf("the server of Apache is not measured: cannot fetch %s, try -apache %s: %w", apache39, apacheInstalled, err)
-		}
+	classPath, err := ensemble.ReleaseClassPath(release, strings.Join(path, ":"))
+	if err != nil {
+		return nil, fmt.Errorf("%w (fetch %s: %w)", errNoJava, release, err)
 	}
 	return func(config string) *exec.Cmd {
-		return exec.Command("java", fmt.Sprintf("-Xmx%dg", *heapGB), "-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
+		return exec.Command("java", "-Xmx1g", "-Dzookeeper.admin.enableServer=false", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 			"-cp", classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
 	}, nil
 }
 
 // A group is the set of servers of one measurement.
 type group struct {
-	name      string // zkctl, Apache or floor
-	variant   string // of the floor
+	name      string // zkctl or Apache
 	dir       string
 	launch    launcher
 	addresses []string
 	commands  []*exec.Cmd
 }
 
-// start runs n servers below dir and waits until they serve. More lines can be added to their zoo.cfg.
-func start(ctx context.Context, name, dir string, launch launcher, n int, more string) (*group, error) {
+// start runs n servers below dir and waits until they serve.
+func start(ctx context.Context, name, dir string, launch launcher, n int) (*group, error) {
 	ports, err := freeport.Take(3 * n)
 	if err != nil {
 		return nil, err
@@ -119,7 +100,7 @@ func start(ctx context.Context, name, dir string, launch launcher, n int, more s
 	g := &group{name: name, dir: dir, launch: launch, commands: make([]*exec.Cmd, n)}
 	for i := range n {
 		g.addresses = append(g.addresses, fmt.Sprintf("127.0.0.1:%d", ports[3*i]))
-		if _, err := writeConfig(g.dataDir(i), ports, i, n, more); err != nil {
+		if _, err := writeConfig(g.dataDir(i), ports, i, n, ""); err != nil {
 			return g, err
 		}
 		if err := g.run(i); err != nil {

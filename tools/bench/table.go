@@ -4,90 +4,69 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/bench"
 )
 
-// table has the loads on one or on three servers.
-type table struct {
-	Servers int
-	Znodes  int
-	Warm    []warmth
-	Rows    []row
-}
-
-// row is a line of a table.
+// row is a line of the table of requests.
 type row struct {
 	Load    string
 	Clients string
-	Floor   string          // the variant that was fastest
 	Cells   map[string]cell // by the name of the servers
 }
 
 // cell is the result of a load.
 type cell struct {
 	PerSecond           float64
-	Rounds              []float64 // the rate of each
-	P50, P99, P999, Max float64   // ms
-	// These are for a request. CPU is in µs. Calls is 0 if system calls cannot be counted.
-	CPU, Calls, Switches float64
+	P50, P99, P999, Max float64 // ms
+	CPU                 float64 // µs for a request
 }
 
-// tableJobs returns the loads for a number of servers. Clients that wait come last, because a JVM needs longest for them.
-func tableJobs(servers int) []job {
-	create, set := bench.Load{Kind: bench.Create}, bench.Load{Kind: bench.Set}
-	jobs := []job{smallJob(shape{16, 64}, set), smallJob(shape{16, 64}, create)}
-	if servers > 1 {
-		jobs = nil
-		for _, l := range []bench.Load{set, create, {Kind: bench.Mix, Reads: 90}, {Kind: bench.Get}} {
-			jobs = append(jobs, smallJob(shape{16, 32}, l))
-		}
+// tableJobs returns the loads of the table. Clients that wait come last, because a JVM needs longest for them.
+func tableJobs() []job {
+	set := bench.Load{Kind: bench.Set}
+	var jobs []job
+	for _, l := range []bench.Load{set, {Kind: bench.Create}, {Kind: bench.Mix, Reads: 90}, {Kind: bench.Get}} {
+		jobs = append(jobs, job{shape{16, 32}, l, usedZnodes})
 	}
-	return append(jobs, smallJob(shape{64, 1}, set), smallJob(shape{1, 1}, set))
+	return append(jobs, job{shape{64, 1}, set, usedZnodes}, job{shape{1, 1}, set, usedZnodes})
 }
 
-// measureTables measures the loads of the tables.
-func (s *suite) measureTables(ctx context.Context) (err error) {
-	for _, n := range s.o.servers {
-		err = errors.Join(err, s.measureTable(ctx, n))
+// warmEnsembles returns three servers of each kind that are filled and warm. Parts share them, because that takes minutes.
+func (s *suite) warmEnsembles(ctx context.Context) (groups []*group, err error) {
+	if s.figures.Warm != nil {
+		return s.warm, nil
 	}
-	return err
-}
-
-func (s *suite) measureTable(ctx context.Context, servers int) error {
-	groups, err := s.start(ctx, servers, "")
-	defer endAll(groups)
-	if err != nil {
-		return err
+	endAll(s.warm)
+	if s.warm, err = s.start(ctx, 3); err != nil {
+		return nil, err
 	}
-	floors, err := s.startGroups(ctx, s.floors, servers, "")
-	defer endAll(floors)
-	if err != nil {
-		return err
-	}
-	for _, g := range groups {
-		s.progress("%s: servers %d, znodes %d", g.name, servers, s.o.tree)
+	for _, g := range s.warm {
+		s.progress("%s: %d znodes", g.name, s.o.tree)
 		if err := g.fill(ctx, s.o.tree); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	t := &table{Servers: servers, Znodes: s.o.tree}
-	if t.Warm, err = s.warmUp(ctx, groups, tableJobs(servers)); err != nil {
+	s.figures.Tree = s.o.tree
+	s.figures.Warm, err = s.warmUp(ctx, s.warm, tableJobs())
+	return s.warm, err
+}
+
+// measureTable measures how many requests three servers answer.
+func (s *suite) measureTable(ctx context.Context) error {
+	groups, err := s.warmEnsembles(ctx)
+	if err != nil {
 		return err
 	}
-	for _, j := range tableJobs(servers) {
-		r, err := s.measureRow(ctx, groups, floors, j)
+	for _, j := range tableJobs() {
+		r, err := s.measureRow(ctx, groups, j)
 		if err != nil {
 			return err
 		}
-		s.progress("%s, clients %s: zkctl %s, Apache %s, floor %s", r.Load, r.Clients, r.Rate(nameZkctl), r.Rate(nameApache), r.Rate(nameFloor))
-		if t.Rows = append(t.Rows, r); len(t.Rows) == 1 {
-			s.figures.Tables = append(s.figures.Tables, t)
-		}
-		s.save()
+		s.progress("%s, clients %s: zkctl %s, Apache %s", r.Load, r.Clients, r.Rate(nameZkctl), r.Rate(nameApache))
+		s.figures.Requests = append(s.figures.Requests, r)
 	}
 	return nil
 }
@@ -95,7 +74,7 @@ func (s *suite) measureTable(ctx context.Context, servers int) error {
 // openAll returns a load generator for each group. Close them also after an error.
 func openAll(ctx context.Context, groups []*group, j job) (benches []*bench.Bench, err error) {
 	for _, g := range groups {
-		b, err := g.openJob(ctx, j, false)
+		b, err := g.open(ctx, j, false)
 		if err != nil {
 			return benches, fmt.Errorf("%s: %w", g.name, err)
 		}
@@ -104,31 +83,8 @@ func openAll(ctx context.Context, groups []*group, j job) (benches []*bench.Benc
 	return benches, nil
 }
 
-// fastest returns the variant of the floor that has the highest rate in a short trial.
-func (s *suite) fastest(ctx context.Context, floors []*group, j job) (best *group, err error) {
-	benches, err := openAll(ctx, floors, j)
-	defer func() { err = errors.Join(err, closeAll(ctx, benches)) }()
-	if err != nil {
-		return nil, err
-	}
-	j.load.Duration, j.load.Warmup = s.o.duration/5, s.o.warmup
-	sums, err := alternate(ctx, floors, benches, j.load, 2)
-	most := -1.0
-	for i, sum := range sums {
-		if sum.PerSecond() > most {
-			best, most = floors[i], sum.PerSecond()
-		}
-	}
-	return best, err
-}
-
 // measureRow measures one load. It deletes the znodes of the load, so the next one finds the same tree.
-func (s *suite) measureRow(ctx context.Context, groups, floors []*group, j job) (r row, err error) {
-	best, err := s.fastest(ctx, floors, j)
-	if err != nil {
-		return r, err
-	}
-	groups = append(slices.Clone(groups), best)
+func (s *suite) measureRow(ctx context.Context, groups []*group, j job) (r row, err error) {
 	benches, err := openAll(ctx, groups, j)
 	defer func() {
 		err = errors.Join(err, closeAll(ctx, benches))
@@ -144,20 +100,15 @@ func (s *suite) measureRow(ctx context.Context, groups, floors []*group, j job) 
 	if err != nil {
 		return r, err
 	}
-	r = newRow(j, best.variant)
-	j.load.Duration, j.load.Warmup = s.o.duration/10, 0
+	r = newRow(j)
 	for i, g := range groups {
-		c := newCell(results[i])
-		if c.Calls, c.Switches, err = g.countWork(ctx, benches[i], j.load); err != nil {
-			return r, err
-		}
-		r.Cells[g.name] = c
+		r.Cells[g.name] = newCell(results[i])
 	}
 	return r, nil
 }
 
-func newRow(j job, floor string) row {
-	r := row{Load: string(j.load.Kind), Clients: strconv.Itoa(j.as.Connections), Floor: floor, Cells: make(map[string]cell)}
+func newRow(j job) row {
+	r := row{Load: string(j.load.Kind), Clients: strconv.Itoa(j.as.Connections), Cells: make(map[string]cell)}
 	if j.as.Window > 1 {
 		r.Clients += fmt.Sprintf(" × %d", j.as.Window)
 	}
@@ -172,14 +123,10 @@ func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 
 func newCell(rounds []*bench.Result) cell {
 	sum := bench.Sum(rounds)
 	at := func(percentile float64) float64 { return milliseconds(sum.Latency.Percentile(percentile)) }
-	c := cell{
+	return cell{
 		PerSecond: sum.PerSecond(), P50: at(50), P99: at(99), P999: at(99.9), Max: milliseconds(sum.Latency.Max()),
 		CPU: float64(sum.CPUPerRequest().Nanoseconds()) / 1000,
 	}
-	for _, r := range rounds {
-		c.Rounds = append(c.Rounds, r.PerSecond())
-	}
-	return c
 }
 
 // none stands for a figure that was not measured.
@@ -194,60 +141,11 @@ func (r row) Rate(servers string) string {
 	return fmt.Sprintf("%s (%s µs)", count(c.PerSecond), figure(c.CPU))
 }
 
-// Latency returns the percentiles and the maximum of a kind of servers.
+// Latency returns the percentiles of a kind of servers.
 func (r row) Latency(servers string) string {
 	c, ok := r.Cells[servers]
 	if !ok {
 		return none
 	}
-	return fmt.Sprintf("%s / %s / %s / %s", figure(c.P50), figure(c.P99), figure(c.P999), figure(c.Max))
-}
-
-// Work returns the system calls and the context switches of a kind of servers.
-func (r row) Work(servers string) string {
-	c, ok := r.Cells[servers]
-	if !ok {
-		return none
-	}
-	small := func(v float64) string {
-		if v < 0.1 {
-			return fmt.Sprintf("%.3f", v)
-		}
-		return figure(v)
-	}
-	if c.Calls == 0 {
-		return none + " / " + small(c.Switches)
-	}
-	return small(c.Calls) + " / " + small(c.Switches)
-}
-
-// BesideApache returns zkctl's rate and processor time as multiples of Apache's, and the range of the former over the rounds.
-func (r row) BesideApache() string {
-	ours, theirs := r.Cells[nameZkctl], r.Cells[nameApache]
-	if len(theirs.Rounds) == 0 {
-		return none
-	}
-	var ratios []float64
-	for i, rate := range theirs.Rounds {
-		ratios = append(ratios, ours.Rounds[i]/rate)
-	}
-	return fmt.Sprintf("%s× (%s to %s); %.2f", figure(ours.PerSecond/theirs.PerSecond), figure(slices.Min(ratios)), figure(slices.Max(ratios)), ours.CPU/theirs.CPU)
-}
-
-// BesideFloor returns the rate of a kind of servers as a share of the floor's, and their processor time as a multiple.
-func (r row) BesideFloor(servers string) string {
-	c, ok := r.Cells[servers]
-	floor := r.Cells[nameFloor]
-	if !ok || floor.PerSecond == 0 {
-		return none
-	}
-	return fmt.Sprintf("%.0f %%; %s", 100*c.PerSecond/floor.PerSecond, figure(c.CPU/floor.CPU))
-}
-
-// serversText names one or three servers in a heading.
-func serversText(n int) string {
-	if n == 1 {
-		return "one server"
-	}
-	return "three servers"
+	return fmt.Sprintf("%s / %s / %s", figure(c.P50), figure(c.P99), figure(c.P999))
 }

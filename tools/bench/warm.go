@@ -13,7 +13,7 @@ import (
 )
 
 // A warm-up consists of passes, each of which runs all loads. The rate is steady when the last steadyPasses passes were at most
-// steadyGain faster than as many before them, twice in a row. The Method of the page states these numbers.
+// steadyGain faster than as many before them, twice in a row.
 const (
 	steadyPasses = 3
 	steadyGain   = 0.02
@@ -35,13 +35,7 @@ type warmth struct {
 type job struct {
 	as   shape
 	load bench.Load
-	size int // of the values
 	keys int
-}
-
-// smallJob returns a job with the usual values.
-func smallJob(as shape, l bench.Load) job {
-	return job{as: as, load: l, size: valueSize, keys: usedZnodes}
 }
 
 // steady reports whether the rates of the passes have stopped rising. Once could be chance.
@@ -79,7 +73,7 @@ func (g *group) warmUp(ctx context.Context, jobs []job, pass time.Duration) (w w
 	var benches []*bench.Bench
 	defer func() { err = errors.Join(err, closeAll(ctx, benches), g.rest(ctx)) }()
 	for _, j := range jobs {
-		b, err := g.openJob(ctx, j, false)
+		b, err := g.open(ctx, j, false)
 		if err != nil {
 			return w, err
 		}
@@ -157,45 +151,38 @@ func (g *group) load(ctx context.Context, b *bench.Bench, l bench.Load) (*bench.
 	return r, nil
 }
 
-// inTurns runs a load on all groups in turn, and returns the rounds of each. The floor has nothing to warm up and no snapshots,
-// so it gets half the time.
-func inTurns(ctx context.Context, groups []*group, benches []*bench.Bench, l bench.Load, rounds int) ([][]*bench.Result, error) {
-	results := make([][]*bench.Result, len(groups))
-	order := make([]int, len(groups))
+// turns returns the order in which n groups are measured in some rounds. None is always the first.
+func turns(n, rounds int) (all []int) {
+	order := make([]int, n)
 	for i := range order {
 		order[i] = i
 	}
-	for round := range rounds {
-		for _, i := range order {
-			g, part := groups[i], l
-			part.Duration = max(l.Duration/time.Duration(rounds), time.Millisecond)
-			if g.name == nameFloor {
-				part.Duration /= 2
-			}
-			if round > 0 || g.name == nameFloor {
-				part.Warmup = min(l.Warmup, part.Duration/10)
-			}
-			r, err := g.load(ctx, benches[i], part)
-			if err == nil {
-				err = g.rest(ctx)
-			}
-			if err != nil {
-				return nil, err
-			}
-			results[i] = append(results[i], r)
-		}
-		slices.Reverse(order) // none is always the first
+	for range rounds {
+		all = append(all, order...)
+		slices.Reverse(order)
 	}
-	return results, nil
+	return all
 }
 
-// alternate runs a load on all groups in turn, and returns the sums of all rounds.
-func alternate(ctx context.Context, groups []*group, benches []*bench.Bench, l bench.Load, rounds int) (sums []*bench.Result, err error) {
-	results, err := inTurns(ctx, groups, benches, l, rounds)
-	for _, list := range results {
-		sums = append(sums, bench.Sum(list))
+// inTurns runs a load on all groups in turn, and returns the rounds of each.
+func inTurns(ctx context.Context, groups []*group, benches []*bench.Bench, l bench.Load, rounds int) ([][]*bench.Result, error) {
+	results := make([][]*bench.Result, len(groups))
+	for _, i := range turns(len(groups), rounds) {
+		g, part := groups[i], l
+		part.Duration = max(l.Duration/time.Duration(rounds), time.Millisecond)
+		if len(results[i]) > 0 {
+			part.Warmup = min(l.Warmup, part.Duration/10)
+		}
+		r, err := g.load(ctx, benches[i], part)
+		if err == nil {
+			err = g.rest(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		results[i] = append(results[i], r)
 	}
-	return sums, err
+	return results, nil
 }
 
 func closeAll(ctx context.Context, benches []*bench.Bench) (err error) {

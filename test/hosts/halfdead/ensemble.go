@@ -35,8 +35,6 @@ type Options struct {
 
 // An Ensemble has servers on the nodes 1, 2, ... of a switch. Its clients are on node 0.
 type Ensemble struct {
-	Version string // as the servers write it
-
 	o       Options
 	dir     string
 	net     *testbed.Switch
@@ -77,7 +75,6 @@ func Start(ctx context.Context, o Options) (*Ensemble, error) {
 	if err != nil {
 		return nil, errors.Join(err, e.Close())
 	}
-	e.Version = e.srvr(ctx, 1).Version
 	return e, nil
 }
 
