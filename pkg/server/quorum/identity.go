@@ -12,10 +12,13 @@ import (
 //
 //	int "zkin" | long run | long rival | long currentEpoch | byte noVote | string address | string roster
 //
-// A zab.Health other than 0 follows that: int "zkhb" | int flags.
+// A zab.Health other than 0 follows that: int "zkhb" | int flags. A zab.Standing follows that:
+//
+//	int "zkst" | long last | int n | n longs
 const (
 	identityMark = 0x7a6b696e
 	healthMark   = 0x7a6b6862
+	standingMark = 0x7a6b7374
 )
 
 // appendIdentity appends an identity to b; nil is left out.
@@ -28,6 +31,12 @@ func appendIdentity(b []byte, s *zab.Identity) []byte {
 	b = jute.AppendString(jute.AppendString(b, s.Address), s.Roster.String())
 	if s.Health != 0 {
 		b = jute.AppendInt(jute.AppendInt(b, healthMark), int32(s.Health))
+	}
+	if st := s.Standing; st != nil {
+		b = jute.AppendInt(jute.AppendLong(jute.AppendInt(b, standingMark), int64(st.Last)), int32(len(st.Refuses)))
+		for _, sid := range st.Refuses {
+			b = jute.AppendLong(b, int64(sid))
+		}
 	}
 	return b
 }
@@ -45,6 +54,21 @@ func identityIn(b []byte) *zab.Identity {
 	}
 	if d.Int() == healthMark {
 		s.Health = zab.Health(d.Int())
+	}
+	if d.Int() == standingMark {
+		s.Standing = readStanding(d)
+	}
+	return s
+}
+
+// readStanding returns nil if the data ends too early.
+func readStanding(d *jute.Decoder) *zab.Standing {
+	s := &zab.Standing{Last: zab.Zxid(d.Long())}
+	for n := d.Int(); n > 0 && d.Err() == nil; n-- {
+		s.Refuses = append(s.Refuses, zab.Sid(d.Long()))
+	}
+	if d.Err() != nil {
+		return nil
 	}
 	return s
 }

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -14,6 +15,22 @@ func TestHealthOnTheWire(t *testing.T) {
 		b := appendIdentity(nil, &zab.Identity{Run: 7, Health: health})
 		if got := identityIn(b); got == nil || got.Health != health || !bytes.HasPrefix(b, earlier) {
 			t.Errorf("health %d is %x, and is read as %+v", health, b, got)
+		}
+	}
+}
+
+// TestStandingOnTheWire: it follows what earlier releases send, and a part of it counts as none.
+func TestStandingOnTheWire(t *testing.T) {
+	earlier := appendIdentity(nil, &zab.Identity{Run: 7, Health: zab.Heartbeats})
+	for _, want := range []*zab.Standing{{}, {Last: 1<<32 | 5, Refuses: []zab.Sid{1, 1 << 40}}} {
+		b := appendIdentity(nil, &zab.Identity{Run: 7, Health: zab.Heartbeats, Standing: want})
+		if got := identityIn(b); got == nil || !reflect.DeepEqual(got.Standing, want) || !bytes.HasPrefix(b, earlier) {
+			t.Errorf("%+v is %x, and is read as %+v", want, b, got)
+		}
+		for n := len(earlier); n < len(b); n++ {
+			if got := identityIn(b[:n]); got == nil || got.Standing != nil {
+				t.Errorf("%d bytes of %x are read as %+v", n, b, got)
+			}
 		}
 	}
 }

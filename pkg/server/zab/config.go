@@ -78,7 +78,7 @@ type Config struct {
 	DialRetry    int // pause between attempts to reach the leader; default 5 (100 ms)
 	DialTries    int // attempts before the learner gives up on the leader; default 10
 
-	// Heartbeat enables the rules of liveness.go and stall.go between servers that have it, and is their
+	// Heartbeat enables the rules of liveness.go, stall.go and candidates.go between servers that have it, and is their
 	// unit of time. It needs Run. Default 0: only the limits above apply.
 	Heartbeat int
 

@@ -35,7 +35,7 @@
 //   - Call [Peer.Screen] before a connection replaces another one to the same id, so that a
 //     second server with that id cannot evict the first.
 //   - Report each broken link once by LinkDown, unless Hangup closed it. Hangup also
-//     cancels a dial. Listen for learners only while the role is Leading.
+//     cancels a dial. Pass on a learner's first packet only while the role is Leading.
 //   - Close a link whose packet Step refuses with [ErrCloseLink].
 //   - After Truncate, do not use snapshots on disk that are newer than its zxid: while a
 //     peer looks for a leader, its tree may contain transactions that must be removed later.
@@ -63,6 +63,7 @@
 //	broadcast.go  LEADING: proposals, acknowledgements, commits
 //	handover.go   LEADING: another voter takes over
 //	liveness.go   leaving a silent leader early; stall.go: a disk that hangs
+//	candidates.go only a server that can lead stands for election
 //	following.go  FOLLOWING and OBSERVING: joining; apply.go: proposals and commits
 //
 // # Differences from Apache ZooKeeper
@@ -76,6 +77,7 @@
 //   - A leader whose epoch is below one that a voter has promised to another server steps down
 //     for a higher epoch, if that voter has nothing that the leader lacks. In Apache the voter
 //     stays outside until the leader fails.
+//   - A server that no quorum can reach is not elected, see candidates.go.
 //   - A leader can hand its role to another voter without an election, see handover.go.
 //   - An empty server has no vote, and histories of different ensembles do not mix: see
 //     empty.go and origin.go.

@@ -22,8 +22,7 @@ type election struct {
 
 	emptyAnswers int // since the last tick, see answerEmpty
 
-	avoids     Sid // see leaveSilent
-	avoidUntil int
+	withdrawn bool // this server cannot get a quorum, see candidates.go
 
 	finalize      int  // ticks until the proposal, which has a quorum, is final; 0: it has no quorum
 	hurried       bool // finalize only waits for the vote of lostLeader
@@ -85,6 +84,7 @@ func (p *Peer) startElection() {
 	if abstains {
 		p.election.standTicks = p.cfg.TickTime + 4*(p.cfg.FinalizeWait+p.cfg.NotifyMin)
 	}
+	p.election.withdrawn = p.choosesCandidates() && !p.hasQuorum(p.wouldBack)
 	p.propose(initial)
 	p.countVotes()
 }
@@ -140,10 +140,18 @@ func (p *Peer) announce() {
 	}
 }
 
-func (p *Peer) notify(to Sid, v Vote) { p.send(to, p.notification(v)) }
+func (p *Peer) notify(to Sid, v Vote) {
+	if !p.hidesFrom(to, v) {
+		p.send(to, p.notification(v))
+	}
+}
 
 func (p *Peer) notification(v Vote) Packet {
-	return Packet{Kind: Notification, Vote: v, Role: p.place.Role, Version: notificationVersion, Members: p.leadsBy(), Database: wireDatabase(p.origin.Database), Sender: p.identity()}
+	sender := p.identity()
+	if sender != nil {
+		sender.Standing = p.standing()
+	}
+	return Packet{Kind: Notification, Vote: v, Role: p.place.Role, Version: notificationVersion, Members: p.leadsBy(), Database: wireDatabase(p.origin.Database), Sender: sender}
 }
 
 // answer sends our vote to a server that seems not to know it. Observers do not answer:
@@ -203,15 +211,18 @@ func (p *Peer) onNotification(in Packet) error {
 	if in.Role == Looking {
 		p.lastVotes[in.From] = in.Vote
 	}
-	if p.election == nil && in.Role == Looking && p.isDeserted(in) {
+	if p.election == nil && in.Role == Looking && p.isDeserted(in) || p.hasGivenUp(in) {
 		p.lookBecause("server %d looks for a leader again", in.From)
 		if p.election != nil {
 			p.election.waitForBetter = true
 		}
 	}
+	if p.election != nil {
+		p.reviewCandidacy()
+	}
 	switch {
 	case p.election == nil:
-		if in.Role == Looking {
+		if in.Role == Looking || p.leading != nil && in.Role == Following && p.tells(in.From) { // see tickSuspicion
 			p.answer(in.From, p.vote)
 		}
 	case p.foreign[in.Vote.Leader] != 0:
@@ -256,15 +267,23 @@ func (p *Peer) isDeserted(in Packet) bool {
 	case in.Vote == p.vote:
 		return false
 	case p.following != nil:
-		return p.following.leader == in.From && p.following.stage == dialing
+		f := p.following // a server that sends its Standing also accepts connections while it does not lead
+		return f.leader == in.From && (f.stage == dialing || f.stage == registering && p.tells(in.From))
 	case p.leading.stage == established:
 		return false
 	case in.Vote.Leader == None && p.countsWithoutHistory(p.leading.heard[in.From], in.From): // it looks until we answer
 		return false
 	}
 	delete(p.leading.electors, in.From)
-	return !p.hasQuorum(func(sid Sid) bool {
-		return p.leading.electors[sid] || p.leading.learner(sid) != nil
+	return !p.hasElectors()
+}
+
+// hasElectors reports whether a leader that does not serve yet can still hope for a quorum.
+func (p *Peer) hasElectors() bool {
+	lead := p.leading
+	return p.hasQuorum(func(sid Sid) bool {
+		l := lead.learner(sid)
+		return l == nil && lead.electors[sid] || l != nil && lead.helps(l)
 	})
 }
 
@@ -279,11 +298,11 @@ func (p *Peer) onVote(in Packet) {
 		p.round = in.Vote.Round
 		clear(e.cast)
 		best := e.initial
-		if p.beats(in.Vote, best) {
+		if p.prefers(in.Vote, best) {
 			best = in.Vote
 		}
 		p.propose(best)
-	case p.beats(in.Vote, e.proposal):
+	case p.prefers(in.Vote, e.proposal):
 		p.propose(in.Vote)
 	}
 	e.cast[in.From] = ballot{Vote: in.Vote}
@@ -344,6 +363,10 @@ func (p *Peer) onSettled(in Packet) {
 		if p.joinable(e.cast, reported) {
 			return
 		}
+		if p.hasWon(in) {
+			p.conclude(in.Vote, nil)
+			return
+		}
 	}
 	e.settled[in.From] = reported
 	p.joinable(e.settled, reported)
@@ -385,7 +408,7 @@ func (p *Peer) conclude(v Vote, agree func(Sid) bool) {
 	p.vote, p.round = v, v.Round
 	if v.Leader != p.cfg.Self {
 		p.follow(v.Leader)
-		p.following.elected = elected
+		p.following.elected, p.following.latecomer = elected, !elected
 		return
 	}
 	electors := map[Sid]bool{}
@@ -421,7 +444,9 @@ func (p *Peer) tickElection() {
 	}
 	if e.repeat--; e.repeat <= 0 {
 		p.announce()
-		e.pause = min(2*e.pause, p.cfg.NotifyMax)
+		if e.pause = min(2*e.pause, p.cfg.NotifyMax); p.cfg.Heartbeat > 0 { // a link may be repaired at any time
+			e.pause = min(e.pause, max(p.heartbeats(connectIn), p.cfg.NotifyMin))
+		}
 		e.repeat = e.pause + p.cfg.Jitter(e.pause)
 	}
 }

@@ -10,9 +10,12 @@ import (
 type following struct {
 	leader        Sid
 	elected       bool // this server voted for it
+	latecomer     bool // others have elected it
 	stage         followStage
 	epoch         int64 // the leader's; set by LEADERINFO
 	needsSnapshot bool  // a snapshot was requested
+
+	connected bool // the leader has accepted a connection, which may need a login before it is up
 
 	tries  int // failed attempts to connect to the leader
 	redial int // ticks until the next one; 0: one is in progress
@@ -68,8 +71,7 @@ func (p *Peer) enterLearner(phase Phase, serving bool) {
 func (p *Peer) dialFailed() {
 	f := p.following
 	if f.tries++; f.tries >= p.cfg.DialTries {
-		p.shun(f.leader)
-		p.lookBecause("cannot connect to server %d, which was elected", f.leader)
+		p.leaveUnreached()
 		return
 	}
 	f.redial = p.cfg.DialRetry

@@ -29,7 +29,8 @@ type leading struct {
 	number   Zxid  // the last one granted to an incarnation
 	recorded int64 // a version of the roster that is on our own disk
 
-	ticks int // since the start, for pings and quorum checks
+	ticks   int // since the start, for pings and quorum checks
+	lacking int // heartbeats for which no quorum has answered
 
 	graceEnd int // the value of ticks at which Peer.recent is dropped; set when established
 
@@ -209,7 +210,9 @@ func (p *Peer) onAckEpoch(l *learner, in Packet) error {
 	p.confirm(l, in)
 	if lead.stage == confirming {
 		p.confirmWaiting()
-		p.settleHistory()
+		if p.settleHistory(); p.cfg.Heartbeat > 0 && lead.stage == confirming && !l.counts && !p.hasElectors() {
+			p.lookBecause("no quorum: the promise of server %d does not count", l.sid)
+		}
 	} else {
 		p.startSync(l)
 		p.admitWaiting()
@@ -220,6 +223,12 @@ func (p *Peer) onAckEpoch(l *learner, in Packet) error {
 func (p *Peer) confirm(l *learner, in Packet) {
 	l.stage, l.last, l.current, l.waitingAck = confirmed, in.Zxid, in.Epoch, nil
 	l.counts = in.Epoch != -1 && in.Zxid != -1 || p.countsWithoutHistory(p.leading.heard[l.sid], l.sid)
+}
+
+// helps reports whether a learner can be part of this leader's quorum. One that has joined this epoch before, such as after it
+// was refused for its later history, cannot help to begin it.
+func (l *leading) helps(o *learner) bool {
+	return l.stage != confirming || o.stage < confirmed || o.counts
 }
 
 // confirmWaiting confirms the waiting learners whose additional transactions cannot have

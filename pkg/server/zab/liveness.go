@@ -20,7 +20,7 @@ const (
 	avoidFor      = 10 // how long an election ignores a leader that was left
 	lapseAfter    = 9  // the silence that counts against a link
 	lossLasts     = 15 // how long a report of lost packets counts; the next one may be late
-	resignAfter   = 14 // the silence of a quorum that makes a leader step down
+	resignAfter   = 14 // the time without answers of a quorum that makes a leader step down
 )
 
 // Health is what a server says in its [Identity] about its contact to the others.
@@ -43,6 +43,11 @@ type liveness struct {
 	silence        int // see Liveness
 	bearsLossUntil int // until then, lost packets are no reason to leave another leader: all links may lose them
 	misses         int // elections since this server last served whose winner did not meet its followers
+
+	// See candidates.go. The maps are reset when this server serves.
+	avoidUntil map[Sid]int // until then, a server is neither elected nor joined
+	unreached  map[Sid]unreached
+	idleSince  int // when this server ceased to serve
 }
 
 // contact is the state of another server's process.
@@ -52,6 +57,9 @@ type contact struct {
 	suspectUntil int    // until then, it counts as having lost contact with our leader
 	lossyUntil   int    // until then, our link with it counts as losing packets
 	lapses       [2]int // when it fell silent the last two times, the older one first; 0 is never
+
+	says    *Identity // of its last notification; nil without a Standing
+	heardAt int       // when that arrived
 }
 
 // suspicion is a follower's state.
@@ -126,17 +134,20 @@ func (p *Peer) noteHealth(in Packet) {
 		c = &contact{run: in.Sender.run(), beats: in.Sender != nil && in.Sender.Health&Heartbeats != 0}
 		p.live.others[in.From] = c
 	}
+	if in.Kind == Notification && c.beats && in.Sender.Standing != nil {
+		c.says, c.heardAt = in.Sender, p.ids.now
+	}
 	if in.Kind == Notification && c.beats && !in.Sender.NoVote && !p.differs(in.Database) {
 		p.noteSuspicion(c, in)
 	}
 }
 
-// noteSuspicion records whether the sender of a notification has lost our leader.
+// noteSuspicion records whether the sender of a notification has lost its leader, which may be an earlier or later one than ours.
 func (p *Peer) noteSuspicion(c *contact, in Packet) {
 	switch f, suspects := p.following, in.Sender.Health&Suspects != 0; {
 	case f != nil && in.From == f.leader && in.Sender.Health&losesPackets != 0:
 		p.Lossy(f.leader)
-	case f != nil && (in.Role == Looking && in.From != f.leader || suspects && in.Vote.Leader == f.leader):
+	case f != nil && (in.Role == Looking && in.From != f.leader || suspects && (in.Role == Following || in.Vote.Leader == f.leader)):
 		c.suspectUntil = p.ids.now + p.heartbeats(reportLasts)
 	case p.election != nil && suspects && !p.disk.stalled: // we have no leader either
 		p.answer(in.From, p.election.proposal)
@@ -159,10 +170,12 @@ func (p *Peer) noteLapse(sid Sid) {
 	c.lapses = [2]int{c.lapses[1], p.ids.now}
 }
 
-// tickSuspicion leaves a leader that a quorum suspects.
+// tickSuspicion leaves a leader that a quorum suspects. The link of a voter that is still joining may be silent for long,
+// so that one also asks on the election port.
 func (p *Peer) tickSuspicion() {
 	f := p.following
-	if f.stage != inService || !p.beating(f.leader) {
+	inTouch := p.hears(f.leader) && !(p.connects() && f.latecomer)
+	if !p.beating(f.leader) || p.joins() && (inTouch || !p.choosesCandidates() || !p.tells(f.leader)) {
 		return
 	}
 	if f.unheard++; !p.suspects(f.leader) {
@@ -216,26 +229,30 @@ func (p *Peer) leaveSilent(silence int) {
 		why, p.live.bearsLossUntil = why+", whose link loses packets", p.ids.now+60*p.cfg.SyncLimit
 		p.noteLapse(leader) // two of them name the link
 	}
+	p.live.avoidUntil[leader] = p.ids.now + p.heartbeats(avoidFor)
 	p.lookBecause(why, leader)
 	p.live.silence = silence
-	if e := p.election; e != nil {
-		e.avoids, e.avoidUntil = leader, p.ids.now+p.heartbeats(avoidFor)
-	}
 }
 
 // ignores reports whether the election takes no notice of a notification.
 func (p *Peer) ignores(in Packet) bool {
-	e := p.election
-	return e != nil && (p.disk.stalled || e.avoidUntil > p.ids.now && in.Vote.Leader == e.avoids)
+	return p.election != nil && (p.disk.stalled || in.Role != Looking && p.live.avoidUntil[in.Vote.Leader] > p.ids.now)
 }
 
 // tickHeartbeat sends a leader's additional PINGs and its complaints. It steps down if a quorum may have another leader by now.
 func (p *Peer) tickHeartbeat() {
 	lead := p.leading
+	beats := lead.ticks%p.cfg.Heartbeat == 0
+	if beats && p.lacksQuorum() {
+		if lead.stage != established {
+			p.live.misses++
+		}
+		p.lookBecause("no quorum: the followers do not answer")
+		return
+	}
 	if lead.stage != established {
 		return
 	}
-	beats := lead.ticks%p.cfg.Heartbeat == 0
 	for _, l := range lead.learners {
 		if !p.beating(l.sid) {
 			continue
@@ -246,19 +263,27 @@ func (p *Peer) tickHeartbeat() {
 		if beats && l.stage == served && lead.ticks%(p.cfg.TickTime/2) != 0 {
 			p.ping(l)
 		}
-		if beats && l.stage == served && l.silent >= p.heartbeats(complainAfter) {
+		if beats && l.stage == served && (l.silent >= p.heartbeats(complainAfter) || lead.lacking > 0) {
 			p.sendHealth(l.sid, Suspects)
 		}
 		if beats && l.stage == served && p.lossy(l.sid) {
 			p.sendHealth(l.sid, losesPackets)
 		}
 	}
-	if beats && p.hasQuorum(func(sid Sid) bool {
-		l := lead.learner(sid)
-		return l != nil && p.beating(sid) && l.stage == served && l.silent > p.heartbeats(resignAfter)
-	}) {
-		p.lookBecause("no quorum: the followers do not answer")
+}
+
+// lacksQuorum counts a heartbeat, and reports whether no quorum has answered this leader for so long that an election
+// may find one. Meanwhile it complains to the followers that it still has, so that they can leave with the others.
+func (p *Peer) lacksQuorum() bool {
+	lead := p.leading
+	answers := func(l *learner) bool {
+		joins := l.stage < served && (p.hears(l.sid) || l.sender != nil && l.sender.NoVote) // it may be writing a snapshot
+		return lead.helps(l) && (joins || !p.beating(l.sid) || l.silent < p.heartbeats(complainAfter))
 	}
+	if lead.lacking++; lead.stage == proposing || p.hasLearnerQuorum(answers) {
+		lead.lacking = 0
+	}
+	return lead.lacking > (resignAfter-complainAfter)<<min(p.live.misses, 8)
 }
 
 // meetsTooLate reports whether an election must be repeated, because its winner or its voters have failed
@@ -272,15 +297,21 @@ func (p *Peer) meetsTooLate() bool {
 	return f != nil && f.stage <= registering && f.silent > 3*limit && p.beating(f.leader)
 }
 
-// tickLiveness applies the rules of this file and of stall.go.
+// tickLiveness applies the rules of this file, of stall.go and of candidates.go.
 func (p *Peer) tickLiveness() {
 	if p.cfg.Heartbeat == 0 {
 		return
 	}
 	if p.place.Serving {
 		p.live.misses, p.disk.retreats = 0, 0
+		clear(p.live.avoidUntil)
+		clear(p.live.unreached)
+	} else {
+		p.tickCandidates()
 	}
 	switch p.tickDisk(); {
+	case p.connectsTooLate():
+		p.leaveUnreached()
 	case p.meetsTooLate():
 		p.live.misses++
 		p.lookBecause("the elected leader, server %d, did not meet a quorum", p.place.Leader)
@@ -288,8 +319,6 @@ func (p *Peer) tickLiveness() {
 		p.tickSuspicion()
 	case p.leading != nil:
 		p.tickHeartbeat()
-	case p.election.avoidUntil == p.ids.now:
-		p.announce()
 	}
 }
 
@@ -299,7 +328,7 @@ func (p *Peer) idleLiveness() int {
 	switch f := p.following; {
 	case p.cfg.Heartbeat == 0:
 		return p.cfg.InitLimit + p.cfg.SyncLimit
-	case p.disk.waited > p.cfg.Heartbeat:
+	case p.disk.waited > p.cfg.Heartbeat || !p.place.Serving:
 		return 0
 	case f == nil:
 		return p.cfg.Heartbeat - 1 - p.leading.ticks%p.cfg.Heartbeat

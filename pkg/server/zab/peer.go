@@ -72,7 +72,8 @@ func New(c Config) (*Peer, error) {
 	p := &Peer{
 		cfg: c, epochs: c.Epochs, history: newHistory(c), place: RoleChange{Leader: None}, failedLeader: None, lostLeader: None,
 		members: &Membership{Ensemble: c.Ensemble, Version: c.Version, Addresses: c.Addresses, Text: c.Text},
-		origin:  c.Origin, foreign: map[Sid]uint64{}, lastVotes: map[Sid]Vote{}, live: liveness{others: map[Sid]*contact{}},
+		origin:  c.Origin, foreign: map[Sid]uint64{}, lastVotes: map[Sid]Vote{},
+		live: liveness{others: map[Sid]*contact{}, avoidUntil: map[Sid]int{}, unreached: map[Sid]unreached{}},
 	}
 	p.cfg.Window = nil // the history has these proposals, and drops them in time
 	p.activate(c.InForce)
@@ -207,10 +208,10 @@ func (p *Peer) hasMoreThan(v Vote) bool {
 }
 
 // Heard reports activity on the link to sid other than the packets passed to Step, such as
-// bytes of a large snapshot or a forwarded request.
+// bytes of a large snapshot or a forwarded request, or a dialed connection before its login.
 func (p *Peer) Heard(sid Sid) {
 	if p.following != nil && p.following.leader == sid {
-		p.following.silent = 0
+		p.following.silent, p.following.connected = 0, true
 	}
 	if p.leading != nil {
 		if l := p.leading.learner(sid); l != nil {
@@ -315,8 +316,9 @@ func (p *Peer) missing() string {
 // transactions that are not applied yet are applied.
 func (p *Peer) retire() {
 	if p.place.Serving {
-		p.live.silence = 0
+		p.live.silence, p.live.idleSince = 0, p.ids.now
 	}
+	p.noteUnreached()
 	leading, following := p.leading, p.following
 	p.leading, p.following, p.after, p.sync = nil, nil, nil, SyncNone
 	p.enter(RoleChange{Role: Looking, Phase: Election, Leader: None})

@@ -38,7 +38,8 @@ type Identity struct {
 	NoVote  bool   // it has no history, see [Config.Rejoin]
 	Rival   uint64 // in a Record: the process that is the reason for a new number; else 0
 
-	Health Health // 0 from earlier releases
+	Health   Health    // 0 from earlier releases
+	Standing *Standing // only in a Notification; nil from earlier releases
 }
 
 // with returns the roster with another incarnation of an id.
