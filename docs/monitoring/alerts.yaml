@@ -229,6 +229,14 @@ groups:
           summary: "{{ $labels.instance }}: a link to another server falls silent repeatedly"
           description: "zkctl doctor names the link. Look for packet loss and a wrong MTU."
 
+      - alert: ZooKeeperQuorumPortClosed
+        expr: condition_quorum_port_closed{job="zookeeper"} > 0
+        labels: {severity: warning}
+        annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#quorum-port-closed
+          summary: "{{ $labels.instance }}: cannot connect to the quorum port of another server"
+          description: "zkctl doctor names the address. Open it in the firewalls before that server has to lead."
+
       - alert: ZooKeeperMemoryFull
         expr: condition_memory_full{job="zookeeper"} > 0
         labels: {severity: critical}

@@ -151,6 +151,7 @@ func conditionWhy() map[condition.Code]string {
 		condition.MemoryFull:         "clients cannot create znodes, so they cannot take locks or register themselves",
 		condition.DiskStalled:        "it cannot acknowledge writes, so the ensemble tolerates one failure less",
 		condition.LinkUnsteady:       "writes through a server pause while its link to the leader is silent",
+		condition.QuorumPortClosed:   "it cannot follow that server, so the ensemble may not survive the loss of its leader",
 		condition.DigestsUnfit:       "this server cannot notice if its data differs from the leader's",
 	}
 }

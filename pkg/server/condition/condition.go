@@ -52,6 +52,8 @@ const (
 	DiskStalled Code = "disk-stalled"
 	// LinkUnsteady: another server has repeatedly fallen silent without a restart, or the link to it loses packets.
 	LinkUnsteady Code = "link-unsteady"
+	// QuorumPortClosed: another voter runs, but this server cannot connect to its quorum port, and so could not follow it.
+	QuorumPortClosed Code = "quorum-port-closed"
 )
 
 // StopDuplicate begins [Condition.Do] of a server that is KeptOut because another one has its id.
@@ -62,7 +64,7 @@ func gravities() map[Code]Gravity {
 	return map[Code]Gravity{
 		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error, MemoryFull: Error,
 		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning, MemoryLow: Warning,
-		DiskStalled: Error, LinkUnsteady: Warning,
+		DiskStalled: Error, LinkUnsteady: Warning, QuorumPortClosed: Warning,
 	}
 }
 

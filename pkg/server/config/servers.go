@@ -93,7 +93,7 @@ func (s Server) String() string {
 	return text
 }
 
-// QuorumAddresses returns the addresses, as host:port, at which the server listens while it leads.
+// QuorumAddresses returns the addresses, as host:port, to which the others connect while the server leads.
 func (s Server) QuorumAddresses() []string {
 	return s.hostPorts(func(a Address) int { return a.QuorumPort })
 }

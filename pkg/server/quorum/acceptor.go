@@ -6,36 +6,77 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
-// acceptor listens on the quorum port. It exists only while this server leads: learners
-// recognize by the closed port that a server is not a leader yet (Leader.java).
+// acceptor listens on the quorum port. Apache's servers do so only while they lead (Leader.java). Our voters always
+// do, so that the others can try the port: see closedports.go.
 type acceptor struct {
-	ctx   context.Context
-	stop  context.CancelFunc
-	ended chan struct{} // closed after the listeners are
+	ctx       context.Context
+	stop      context.CancelFunc
+	ended     chan struct{} // closed after the listeners are
+	addresses []string
+	listeners atomic.Pointer[[]net.Listener]
+	leads     atomic.Pointer[chan struct{}] // the channel is closed while this server leads
 
 	unidentified unidentifiedConns
+	accepted     atomic.Uint64 // numbers the connections
 
-	anonymous zab.Sid // last number assigned to an observer without one; used by the loop
+	// Used by the loop.
+	newest    map[zab.Sid]uint64 // number of each learner's last connection in this term
+	anonymous zab.Sid            // last number assigned to an observer without one
 }
 
-// openAcceptor starts to listen. If the port is in use, for example by our own previous
-// acceptor, it retries for as long as this server leads.
-func (p *Peer) openAcceptor() *acceptor {
-	a := &acceptor{ended: make(chan struct{})}
+// keepAcceptor opens, moves or closes the quorum port after a change of the role or of the members.
+func (p *Peer) keepAcceptor(role zab.Role) {
+	self := p.directory.member(p.cfg.Self)
+	wanted := role == zab.Leading || p.cfg.Heartbeat > 0 && self.Role != config.Observer && !p.directory.sharesQuorumPort(p.cfg.Self)
+	if a := p.acceptor; a != nil && (!wanted || role != zab.Leading && !slices.Equal(a.addresses, self.QuorumAddresses())) {
+		a.stop()
+		<-a.ended // the port is free
+		p.acceptor = nil
+	}
+	if p.acceptor == nil && wanted {
+		p.acceptor = p.openAcceptor(self.QuorumAddresses())
+	}
+	if p.acceptor != nil {
+		p.acceptor.setLeading(role == zab.Leading)
+	}
+}
+
+// setLeading lets the learners in that have connected early, or makes new ones wait.
+func (a *acceptor) setLeading(leading bool) {
+	switch was := a.newest != nil; {
+	case leading && !was:
+		a.newest = map[zab.Sid]uint64{}
+		close(*a.leads.Load())
+	case !leading && was:
+		a.newest = nil
+		a.leads.Store(new(make(chan struct{})))
+	}
+}
+
+// openAcceptor starts to listen. If the port is in use, it retries.
+func (p *Peer) openAcceptor(addresses []string) *acceptor {
+	a := &acceptor{ended: make(chan struct{}), addresses: addresses}
 	a.ctx, a.stop = context.WithCancel(p.ctx)
+	a.leads.Store(new(make(chan struct{})))
 	p.running.Go(func() {
 		defer close(a.ended)
-		listeners := p.bindQuorumPort(a.ctx)
+		listeners := p.bindQuorumPort(a.ctx, addresses)
+		a.listeners.Store(&listeners)
 		for _, l := range listeners {
 			p.running.Go(func() {
 				accept(a.ctx, l, func(conn net.Conn) {
 					a.unidentified.add(conn)
-					p.running.Go(func() { p.greet(a, conn) })
+					number := a.accepted.Add(1)
+					p.running.Go(func() { p.greet(a, conn, number) })
 				})
 			})
 		}
@@ -45,24 +86,26 @@ func (p *Peer) openAcceptor() *acceptor {
 	return a
 }
 
-// close stops listening and waits until the port is free.
-func (a *acceptor) close() {
-	a.stop()
-	<-a.ended
+// listensOn returns the open addresses, for the log.
+func (a *acceptor) listensOn() (open []string) {
+	if listeners := a.listeners.Load(); listeners != nil {
+		open = lists.Map(*listeners, func(l net.Listener) string { return l.Addr().String() })
+	}
+	return open
 }
 
 // bindQuorumPort opens our quorum addresses. It returns none only if ctx ends.
-func (p *Peer) bindQuorumPort(ctx context.Context) []net.Listener {
-	const slowest = time.Second
+func (p *Peer) bindQuorumPort(ctx context.Context, addresses []string) []net.Listener {
+	const slowest = 500 * time.Millisecond
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, slowest) {
-		listeners, err := listenOnAll(ctx, p.directory.member(p.cfg.Self).QuorumAddresses(), p.cfg.ListenOnAllIPs)
+		listeners, err := listenOnAll(ctx, addresses, p.cfg.ListenOnAllIPs)
 		switch {
 		case err == nil:
 			return listeners
 		case ctx.Err() != nil:
 			return nil
 		}
-		p.log.Warn("cannot open the quorum port to lead, trying again", "err", err)
+		p.log.Log(ctx, p.complaints.level("own quorum port"), "cannot open the quorum port to lead, trying again", "err", err)
 		if !pause(ctx, wait) {
 			return nil
 		}
@@ -72,8 +115,8 @@ func (p *Peer) bindQuorumPort(ctx context.Context) []net.Listener {
 // errSlow closes a connection on which no learner registers in time.
 var errSlow = errors.New("it did not register within initLimit")
 
-// greet waits for a learner to register on a new connection.
-func (p *Peer) greet(a *acceptor, raw net.Conn) {
+// greet waits for a learner to register on a new connection. That one may know before this server that it has won.
+func (p *Peer) greet(a *acceptor, raw net.Conn, number uint64) {
 	release := closeWith(a.ctx, raw)
 	overdue := time.AfterFunc(p.cfg.initTimeout(), func() { _ = raw.Close() })
 	conn, in, err := p.secured(a, raw)
@@ -81,15 +124,26 @@ func (p *Peer) greet(a *acceptor, raw net.Conn) {
 	if err == nil {
 		first, err = readPacket(in, maxGreeting)
 	}
-	a.unidentified.remove(raw)
 	if !overdue.Stop() {
 		err = errSlow
 	}
 	info, packet, err := parseRegistration(first, err)
 	if err == nil {
+		select {
+		case <-*a.leads.Load():
+		case <-time.After(dialLimit):
+		case <-a.ctx.Done():
+		}
+	}
+	a.unidentified.remove(raw)
+	if err == nil {
 		p.inbox.put(func() {
 			release()
-			p.admit(a, conn, in, info, packet)
+			if sid := zab.Sid(info.sid); p.acceptor != a || a.newest == nil || sid >= 0 && a.newest[sid] > number {
+				_ = conn.Close() // this server does not lead, or the learner has connected again
+				return
+			}
+			p.admit(a, number, conn, in, info, packet)
 		})
 		return
 	}
@@ -109,8 +163,8 @@ func (p *Peer) secured(a *acceptor, raw net.Conn) (*timedConn, *bufio.Reader, er
 	}
 	conn := newTimedConn(safe, p.cfg.initTimeout())
 	in := bufio.NewReaderSize(conn, linkBuffer)
-	if p.cfg.SASL == nil {
-		return conn, in, nil
+	if _, err := in.Peek(1); err != nil || p.cfg.SASL == nil { // the port may only have been tried
+		return conn, in, err
 	}
 	user, err := p.cfg.SASL.authenticate(a.ctx, conn, in, p.directory)
 	return conn, in, p.judge(raw.RemoteAddr(), user, err)
@@ -161,11 +215,8 @@ func parseRegistration(first packet, err error) (learnerInfo, zab.Packet, error)
 
 // admit registers the connection of a learner as a link, in place of an older one. It runs
 // on the loop.
-func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learnerInfo, first zab.Packet) {
-	if p.acceptor != a { // from a term that has ended
-		_ = conn.Close()
-		return
-	}
+func (p *Peer) admit(a *acceptor, number uint64, conn *timedConn, in *bufio.Reader, info learnerInfo, first zab.Packet) {
+	p.meeting.connected = true
 	sid := zab.Sid(info.sid)
 	if sid < 0 {
 		a.anonymous--
@@ -176,6 +227,9 @@ func (p *Peer) admit(a *acceptor, conn *timedConn, in *bufio.Reader, info learne
 		p.log.Log(p.ctx, p.complaints.level(first.Source), "learner refused", "from", conn.RemoteAddr().String(), "err", err)
 		_ = conn.Close()
 		return
+	}
+	if sid >= 0 {
+		a.newest[sid] = number
 	}
 	if old := p.links[sid]; old != nil {
 		p.log.Info("learner reconnected", "sid", sid)

@@ -145,7 +145,7 @@ func TestHostNamesAreResolvedAgain(t *testing.T) {
 		if err != nil || open[0].Addr().String() != ip.String()+":13888" {
 			t.Fatal(open, err)
 		}
-		conn, err := dialAny(t.Context(), patience, []string{"zk1.example:13888"}, nil)
+		conn, err := dialAny(t.Context(), patience, []string{"zk1.example:13888"}, nil, nil)
 		if err != nil || conn.RemoteAddr().String() != ip.String()+":13888" {
 			t.Fatal(conn, err)
 		}

@@ -19,6 +19,7 @@ func (p *Peer) reportConditions(now time.Time) {
 		return
 	}
 	p.reportLiveness()
+	p.reportClosedPorts()
 	since := p.counts.idleSince
 	patient := !since.IsZero() && now.Sub(since) >= p.cfg.SearchWait
 	s := p.Status()

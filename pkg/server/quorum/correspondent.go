@@ -24,6 +24,7 @@ type correspondent struct {
 	pending []byte // the newest notification, not sent yet
 	last    []byte // the last one sent
 	knocks  bool   // our notifications have an identity, see election.knock
+	listens bool   // it keeps its quorum port open
 }
 
 // electionConn is a connection of the election port.
@@ -120,6 +121,7 @@ func (e *election) read(c *correspondent, conn *electionConn) error {
 			return err
 		}
 		e.mu.Lock()
+		c.listens = p.Sender != nil && p.Sender.Standing != nil
 		if conn.identified = p.Sender != nil; c.waiting == conn {
 			e.use(c, conn)
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 // dialAny tries all addresses at once and returns the first connection that succeeds, with
-// TLS if secure requires it.
-func dialAny(ctx context.Context, timeout time.Duration, addresses []string, secure *TLS) (net.Conn, error) {
+// TLS if secure requires it. It calls accepted, unless that is nil, before each handshake.
+func dialAny(ctx context.Context, timeout time.Duration, addresses []string, secure *TLS, accepted func()) (net.Conn, error) {
 	if len(addresses) == 0 {
 		return nil, errors.New("no address is known")
 	}
@@ -23,6 +23,9 @@ func dialAny(ctx context.Context, timeout time.Duration, addresses []string, sec
 		conn, err := dialHost(ctx, addresses[i])
 		if err != nil {
 			return nil, err
+		}
+		if accepted != nil {
+			accepted()
 		}
 		return secure.connect(ctx, conn, addresses[i])
 	})
@@ -159,7 +162,9 @@ func (p *Peer) dialLeader(sid zab.Sid) {
 	wait := dialPause(p.failedJoins)
 	p.running.Go(func() {
 		pause(ctx, wait)
-		conn, err := dialAny(ctx, min(p.cfg.CnxTimeout, p.cfg.initTimeout()), addresses, p.cfg.TLS)
+		conn, err := dialAny(ctx, min(p.cfg.CnxTimeout, p.cfg.initTimeout()), addresses, p.cfg.TLS, func() {
+			p.inbox.put(func() { p.accepted(attempt) })
+		})
 		release := func() {}
 		if err == nil {
 			release = closeWith(p.ctx, conn)
@@ -167,6 +172,15 @@ func (p *Peer) dialLeader(sid zab.Sid) {
 		}
 		p.inbox.put(func() { p.dialled(attempt, conn, release, err) })
 	})
+}
+
+// accepted records that the leader's port is open. The handshake and the login may take longer.
+func (p *Peer) accepted(attempt *dialAttempt) {
+	if p.dialling == attempt {
+		p.meeting.connected = true
+		p.ports.forget(attempt.sid)
+		p.zab.Heard(attempt.sid)
+	}
 }
 
 // logIn authenticates this server to the leader, unless the attempt is canceled.
@@ -219,6 +233,7 @@ func (p *Peer) dialled(attempt *dialAttempt, conn net.Conn, release func(), err 
 			_ = conn.Close()
 		}
 		p.log.Log(p.ctx, p.complaints.unreached(attempt.sid, err), "cannot reach the leader", "leader", attempt.sid, "err", err)
+		p.meeting.err = err
 		p.zab.LinkDown(attempt.sid)
 		return
 	}

@@ -13,7 +13,7 @@
 //	disk       one; appends, syncs, writes epochs, truncates, installs
 //	election   an acceptor for each address, a dialler and a reader and writer
 //	           for each server (QuorumCnxManager.java)
-//	acceptor   one for each address while leading, and one for each greeting
+//	acceptor   one for each address, and one for each greeting
 //	link       a reader and a writer for each learner, or for the leader
 //
 // The loop waits only for [Machine.Term]. The readers of links and the disk
@@ -30,6 +30,7 @@
 //	election.go      connections of the election port; correspondent.go: one server's
 //	duplicates.go    connections of a second server with a member's sid; identity.go: the bytes
 //	link.go          one connection of the quorum port; acceptor.go, dial.go: how it starts
+//	closedports.go   quorum ports that this server cannot connect to
 //	disk.go          group commit
 //	handover.go      another voter takes over the lead
 //	loop.go          Peer and its loop; execute.go: the work for zab; relay.go: requests

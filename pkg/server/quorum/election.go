@@ -163,7 +163,7 @@ func (e *election) dial(c *correspondent) {
 // connect dials a server and sends our greeting. It keeps the connection only if the server
 // has a smaller sid.
 func (e *election) connect(c *correspondent, addresses []string) {
-	conn, err := dialAny(e.ctx, e.cfg.CnxTimeout, addresses, e.cfg.TLS)
+	conn, err := dialAny(e.ctx, e.cfg.CnxTimeout, addresses, e.cfg.TLS, nil)
 	if err == nil {
 		if err = e.introduce(conn, addresses); err != nil {
 			_ = conn.Close()
@@ -328,6 +328,7 @@ func (e *election) place(g greeting) *correspondent {
 // is accepted.
 func (e *election) adopt(c *correspondent, conn net.Conn, number uint64) {
 	_ = conn.SetDeadline(time.Time{})
+	dropSooner(conn)
 	fresh := newElectionConn(conn, number)
 	e.mu.Lock()
 	if e.ctx.Err() != nil || c.conn.newerThan(fresh) || c.waiting.newerThan(fresh) { // greetings are read in any order

@@ -94,14 +94,13 @@ func (p *Peer) enter(place zab.RoleChange) {
 	switch {
 	case place.Role == zab.Looking:
 		p.counts.lookingSince = now
+		p.endMeeting(now)
 		p.closeLinks()
 		clear(p.followed)
 	case p.place.Role == zab.Looking:
-		p.counts.electionTime = now.Sub(p.counts.lookingSince)
+		p.counts.electionTime, p.meeting = now.Sub(p.counts.lookingSince), meeting{began: now}
 	}
-	if place.Role == zab.Leading && p.acceptor == nil {
-		p.acceptor = p.openAcceptor()
-	}
+	p.keepAcceptor(place.Role)
 	p.countJoins(place)
 	p.reportMove(place, now)
 	p.entered(place, now)

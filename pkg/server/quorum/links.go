@@ -92,12 +92,8 @@ func (p *Peer) step(l *link, in *zab.Packet) {
 	}
 }
 
-// closeLinks closes all links, the quorum port, and everything that depends on them.
+// closeLinks closes all links, and everything that depends on them.
 func (p *Peer) closeLinks() {
-	if p.acceptor != nil {
-		p.acceptor.close()
-		p.acceptor = nil
-	}
 	p.giveUpDialling()
 	for sid := range p.links {
 		p.hangup(sid)

@@ -33,6 +33,7 @@ type Peer struct {
 
 	directory  *directory
 	complaints complaints
+	ports      closedPorts
 
 	// Set by Run before any other goroutine starts.
 	ctx      context.Context // ends with Run
@@ -45,7 +46,8 @@ type Peer struct {
 	readOnly    bool              // the machine serves reads while there is no leader
 	links       map[zab.Sid]*link // the registered ones
 	dialling    *dialAttempt      // nil if there is none
-	acceptor    *acceptor         // nil unless we lead
+	acceptor    *acceptor         // nil while the quorum port is closed
+	meeting     meeting
 	staged      Staged            // received with the SNAP packet that is being processed
 	rebasing    uint64            // mark of the last job that changes the log's base; 0 if done
 	afterRebase []func()          // calls of the machine that wait for that job
@@ -123,6 +125,8 @@ func (p *Peer) Run(ctx context.Context) error {
 		}
 		return fmt.Errorf("quorum: server %d: %w", p.cfg.Self, err)
 	}
+	p.keepAcceptor(zab.Looking)
+	p.running.Go(p.keepTrying)
 	p.running.Go(p.disk.run)
 	if p.cfg.SASL.logsInWithKerberos() {
 		p.running.Go(p.keepTickets)

@@ -207,6 +207,7 @@ func (p *Peer) takeMembers(seen, active *zab.Membership) {
 	}
 	before := p.directory.member(p.cfg.Self).ElectionAddresses()
 	p.directory.set(p.next.Servers, p.members.Servers)
+	p.keepAcceptor(p.place.Role)
 	if after := p.directory.member(p.cfg.Self).ElectionAddresses(); !slices.Equal(before, after) && p.election != nil {
 		p.running.Go(func() { p.election.rebind(after) })
 	}

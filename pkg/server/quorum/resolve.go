@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/internal/names"
@@ -51,6 +52,19 @@ func dialHost(ctx context.Context, address string) (net.Conn, error) {
 		}
 		return conn, err
 	})
+}
+
+// dropDeadConnections limits how long sent data may stay unacknowledged.
+func dropDeadConnections(_, _ string, c syscall.RawConn) error { return dropAfter(c, 10*time.Second) }
+
+// dropSooner lowers that limit for a connection of the election port. It would otherwise recover from an interruption
+// only after the kernel's growing pauses between retransmissions, and a new one costs little.
+func dropSooner(conn net.Conn) {
+	if tcp := socketOf(conn); tcp != nil {
+		if raw, err := tcp.SyscallConn(); err == nil {
+			_ = dropAfter(raw, 3*time.Second)
+		}
+	}
 }
 
 // listenHost listens on one IP address of a host. As package net does, it prefers IPv4.

@@ -125,11 +125,11 @@ func TestElectionRequiresTLS(t *testing.T) {
 	for name, bad := range map[string]*TLS{
 		"another authority": mutual(t, pki.NewAuthority(t, "another"), "127.0.0.1"),
 	} {
-		if _, err := dialAny(t.Context(), patience, []string{address}, bad); !errors.Is(err, errTLS) {
+		if _, err := dialAny(t.Context(), patience, []string{address}, bad, nil); !errors.Is(err, errTLS) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	conn, err := dialAny(t.Context(), patience, []string{address}, secure)
+	conn, err := dialAny(t.Context(), patience, []string{address}, secure, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +146,7 @@ func TestElectionRequiresTLS(t *testing.T) {
 func TestDialChecksCertificateName(t *testing.T) {
 	ca := pki.NewAuthority(t, "authority")
 	u := openElectionTest(t, 1, func(c *Config) { c.TLS = mutual(t, ca, "10.9.9.9") })
-	_, err := dialAny(t.Context(), patience, u.members[0].ElectionAddresses(), mutual(t, ca, "127.0.0.1"))
+	_, err := dialAny(t.Context(), patience, u.members[0].ElectionAddresses(), mutual(t, ca, "127.0.0.1"), nil)
 	var wrong x509.HostnameError
 	if !errors.Is(err, errTLS) || !errors.As(err, &wrong) {
 		t.Errorf("%v, want a refusal for the name", err)

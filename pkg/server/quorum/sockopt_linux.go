@@ -8,16 +8,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// deadAfter is the time in ms after which the kernel closes a connection whose sent data is
-// not acknowledged. Without it, a connection of the election port would recover from an
-// interruption only after the kernel's growing retransmission pauses.
-const deadAfter = 10_000
-
-// dropDeadConnections sets TCP_USER_TIMEOUT. If that fails, it only takes longer to detect
-// a dead connection.
-func dropDeadConnections(_, _ string, c syscall.RawConn) error {
+// dropAfter makes the kernel close a connection whose sent data is not acknowledged for so long. If that fails, it
+// only takes longer to detect a dead connection.
+func dropAfter(c syscall.RawConn, limit time.Duration) error {
 	return c.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, deadAfter)
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(limit.Milliseconds()))
 	})
 }
 

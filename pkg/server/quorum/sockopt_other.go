@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// dropDeadConnections does nothing where TCP_USER_TIMEOUT does not exist.
-func dropDeadConnections(_, _ string, _ syscall.RawConn) error { return nil }
+// dropAfter does nothing where TCP_USER_TIMEOUT does not exist.
+func dropAfter(syscall.RawConn, time.Duration) error { return nil }
 
 // shortestRoundTrip is known only on Linux.
 func shortestRoundTrip(*net.TCPConn) (shortest time.Duration, known bool) { return 0, false }

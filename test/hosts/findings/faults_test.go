@@ -284,7 +284,7 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 
-		doctor.Code(condition.DiskStalled): hardware, doctor.Code(condition.LinkUnsteady): hardware,
+		doctor.Code(condition.DiskStalled): hardware, doctor.Code(condition.LinkUnsteady): hardware, doctor.Code(condition.QuorumPortClosed): hardware,
 
 		doctor.BackupOverdue: backups, doctor.BackupFails: backups,
 

@@ -102,7 +102,7 @@ func situations() []situation {
 		"foreign_server": "ForeignServer:warning", "duplicate_server": "DuplicateServer:warning", "waits_for_voters": "WaitsForVoters:critical",
 		"certificate_expires": "CertificateExpires:warning", "certificate_invalid": "CertificateInvalid:critical",
 		"digests_unfit": "DigestsUnfit:warning", "memory_low": "MemoryLow:warning", "memory_full": "MemoryFull:critical",
-		"disk_stalled": "DiskStalled:critical", "link_unsteady": "LinkUnsteady:warning",
+		"disk_stalled": "DiskStalled:critical", "link_unsteady": "LinkUnsteady:warning", "quorum_port_closed": "QuorumPortClosed:warning",
 	} {
 		list = append(list, situation{"condition " + name, series{"zk2 condition_" + name: "0x9 1x10"}, alert})
 	}

@@ -177,8 +177,8 @@ func (i *inspector) ownAddress(v inventory.Server, known gather.HostAddresses) {
 	}
 }
 
-// ids checks that no new server gets the id of a former server that still runs. It tries the election port, because only
-// the leader listens on its quorum port.
+// ids checks that no new server gets the id of a former server that still runs. It tries the election port, because the
+// quorum port may be open only on the leader.
 func (i *inspector) ids(v inventory.Server) {
 	at := slices.IndexFunc(i.State.Claims, func(c serverid.Claim) bool { return c.ID == v.ID && !c.IsFor(v) })
 	keeps := i.State.Own[v.Name] != 0 && !i.Gate.Identity.Replaced(v.Name) // only its address changes, or it is a copy
