@@ -62,7 +62,11 @@ type server struct {
 	empty    bool             // it never had a history
 	forgot   bool             // its file of incarnations was damaged
 	slowness slowness
-	blocked  bool // its loop gets no ticks
+	blocked  bool           // its loop gets no ticks
+	busy     bool           // it applies nothing while it serves
+	delayed  []zab.Proposal // by that
+
+	withoutHeartbeats bool // like a server of Apache ZooKeeper
 
 	committedLog []zab.Proposal // what was applied when the server ended
 
@@ -108,6 +112,9 @@ func (s *server) start() {
 	}
 	c := s.config
 	c.Self, c.LastZxid, c.Jitter = s.sid, zab.Zxid(r.LastZxid), s.rnd.Intn
+	if s.withoutHeartbeats {
+		c.Heartbeat = 0
+	}
 	c.Epochs = zab.Epochs(r.Epochs)
 	if !r.HasEpochs {
 		c.Epochs = zab.Epochs{Accepted: c.LastZxid.Epoch(), Current: c.LastZxid.Epoch()}
@@ -361,7 +368,7 @@ func (s *server) enter(place zab.RoleChange) {
 }
 
 func (s *server) whenBased(do func()) {
-	if s.rebasing == 0 {
+	if s.applyDelayed(); s.rebasing == 0 {
 		do()
 		return
 	}
@@ -523,7 +530,7 @@ func (s *server) sync() error {
 func (s *server) commit(ps []zab.Proposal) {
 	for _, p := range ps {
 		s.answerSyncs(s.sid, p.Zxid)
-		s.whenBased(func() { s.pipe.Commit([]zab.Proposal{p}) })
+		s.apply(p)
 		s.applied = p.Zxid
 		if s.compacts {
 			synctest.Wait() // otherwise it would race with the apply goroutine, and a seed could not be repeated

@@ -31,6 +31,7 @@ type world struct {
 	links       []*link                // learner to leader, oldest first
 	cuts        map[route]bool         // blocked directions
 	delays      bool                   // election messages wait in a blocked direction
+	firewall    firewall
 	clients     []*client
 	history     history
 	halfOpen    []*connection // given up by their clients; the servers do not know that yet
@@ -60,7 +61,8 @@ type route struct{ from, to zab.Sid }
 // link is a learner's connection to its leader.
 type link struct {
 	learner, leader zab.Sid
-	up, known       bool // connected; the leader has seen FOLLOWERINFO
+	up, known       bool      // connected; the leader has seen FOLLOWERINFO
+	dialed          time.Time // when it came up
 	toLeader        []item
 	toLearner       []item
 	downAt          []zab.Sid // ends that have not noticed yet that it broke
@@ -135,7 +137,7 @@ func (s *server) send(p zab.Packet) {
 // post queues an election message. The message is lost if its direction is cut
 // or the receiver is down.
 func (w *world) post(r route, p zab.Packet) {
-	if w.cuts[r] && !w.delays || w.server(r.to).peer == nil {
+	if w.cuts[r] && !w.delays || w.firewall.election[r] || w.server(r.to).peer == nil {
 		return
 	}
 	w.mail[r] = append(w.mail[r], p)
@@ -222,6 +224,9 @@ func (w *world) linkMoves(l *link) []move {
 	add := func(what string, do func()) {
 		all = append(all, move{fmt.Sprintf("%s %d-%d", what, l.learner, l.leader), do})
 	}
+	if w.blocks(l) == drops {
+		return nil
+	}
 	for _, sid := range l.downAt {
 		add("lost", func() { w.noticeDown(l, sid) })
 	}
@@ -229,7 +234,7 @@ func (w *world) linkMoves(l *link) []move {
 		add("dial", func() { w.connect(l) })
 	}
 	up := len(l.downAt) == 0 || slices.Contains(l.downAt, l.leader)
-	if len(l.toLeader) > 0 && up && !w.cuts[route{l.learner, l.leader}] {
+	if len(l.toLeader) > 0 && up && !w.cuts[route{l.learner, l.leader}] && !w.isEarly(l) {
 		add("up", func() { w.deliverUp(l) })
 	}
 	down := len(l.downAt) == 0 || slices.Contains(l.downAt, l.learner)
@@ -265,14 +270,20 @@ func (w *world) step(s *server, p zab.Packet) {
 	}
 }
 
-// connect answers a dial. Only a leader has its quorum port open.
+// isEarly reports whether a link still waits for its server to lead.
+func (w *world) isEarly(l *link) bool {
+	return !l.known && w.server(l.leader).place.Role != zab.Leading && time.Since(l.dialed) < time.Duration(w.config.DialTries*w.config.DialRetry)*tick
+}
+
+// connect answers a dial. A server without heartbeats opens its quorum port only to lead.
 func (w *world) connect(l *link) {
 	learner, leader := w.server(l.learner), w.server(l.leader)
-	if leader.peer == nil || leader.place.Role != zab.Leading || w.cuts[route{l.learner, l.leader}] || w.cuts[route{l.leader, l.learner}] {
+	listens := leader.place.Role == zab.Leading || w.config.Heartbeat > 0 && !leader.withoutHeartbeats
+	if leader.peer == nil || !listens || w.blocks(l) == rejects || w.cuts[route{l.learner, l.leader}] || w.cuts[route{l.leader, l.learner}] {
 		w.links = slices.DeleteFunc(w.links, func(o *link) bool { return o == l })
 		learner.peer.LinkDown(sidOf(l.leader))
 	} else {
-		l.up = true
+		l.up, l.dialed = true, time.Now()
 		learner.peer.LinkUp(sidOf(l.leader))
 	}
 	learner.collect()

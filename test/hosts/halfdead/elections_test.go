@@ -1,0 +1,127 @@
+package halfdead
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+// TestUnreachableWinner: server 3 has the best vote after a restart of all servers, but nobody can connect to its quorum port.
+func TestUnreachableWinner(t *testing.T) {
+	testbed.Need(t)
+	for name, block := range map[string]func(t *testing.T, e *Ensemble, verb string){
+		"drop": func(t *testing.T, e *Ensemble, verb string) { rule(t, e, 3, verb+" ipproto tcp sport 2888 blackhole") },
+		"reject": func(t *testing.T, e *Ensemble, verb string) {
+			for _, node := range []int{1, 2} {
+				rule(t, e, node, fmt.Sprintf("%s to %s ipproto tcp dport 2888 prohibit", verb, e.net.Node(3).Addr))
+			}
+		},
+		"loopback": func(t *testing.T, e *Ensemble, verb string) {
+			names := []string{e.net.Node(3).Addr.String() + ":", "127.0.1.1:"}
+			if verb == "del" {
+				slices.Reverse(names)
+			}
+			path := e.servers[3].path("zoo.cfg")
+			text, err := os.ReadFile(path)
+			must(t, err)
+			must(t, os.WriteFile(path, []byte(strings.Replace(string(text), names[0], names[1], 1)), 0o600))
+			if verb == "del" {
+				e.servers[3].kill()
+				must(t, e.run(3))
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name != "drop" {
+				sample.Omit(t)
+			}
+			t.Parallel()
+			e, ctx := start(t, Options{Servers: 3}), t.Context()
+			for sid := range e.servers {
+				e.servers[sid].kill()
+			}
+			block(t, e, "add")
+			must(t, e.run(3))
+			must(t, e.run(1)) // with this one alone, server 3 takes part in each election
+			began := time.Now()
+			must(t, await(ctx, "a new leader", func() bool { return serveAfter(ctx, e, term{epoch: 1}, []int{1, 3}) }))
+			t.Logf("they serve after %v", time.Since(began))
+			must(t, e.run(2))
+
+			address := e.net.Node(3).Addr.String() + ":2888"
+			reported := func() bool { return reportsPortOf(t, e, 3) }
+			must(t, await(ctx, "status to name "+address, reported))
+			if log, err := os.ReadFile(e.servers[1].path("server.log")); !strings.Contains(string(log), "quorum port of server 3 at "+address) {
+				t.Errorf("the log of server 1 does not name %s (%v)", address, err)
+			}
+			block(t, e, "del")
+			must(t, await(ctx, "the warning to go", func() bool { return !reported() }))
+		})
+	}
+}
+
+// TestClosedPortIsFoundEarly: the servers report a closed port before any election needs it.
+func TestClosedPortIsFoundEarly(t *testing.T) {
+	testbed.Need(t)
+	sample.Omit(t)
+	t.Parallel()
+	e := start(t, Options{Servers: 3, config: quorumTLS(t)})
+	rule(t, e, 1, "add ipproto tcp sport 2888 blackhole")
+	must(t, await(t.Context(), "status to name the port", func() bool { return reportsPortOf(t, e, 1) }))
+	if log, err := os.ReadFile(e.servers[2].path("server.log")); err != nil || strings.Contains(string(log), "refused") {
+		t.Errorf("the tries of an open port are logged (%v)", err)
+	}
+}
+
+// rule changes the routing rules of a node, which serve as its firewall.
+func rule(t *testing.T, e *Ensemble, node int, rule string) {
+	t.Helper()
+	if out, err := e.net.Node(node).Command(t.Context(), strings.Fields("ip rule "+rule)...).CombinedOutput(); err != nil {
+		t.Fatalf("ip rule %s: %v: %s", rule, err, out)
+	}
+}
+
+func reportsPortOf(t *testing.T, e *Ensemble, sid int) bool {
+	t.Helper()
+	return slices.ContainsFunc(ask(t, e, "status").Findings, func(f finding) bool {
+		return f.Code == "quorum-port-closed" && strings.Contains(f.What, e.net.Node(sid).Addr.String()+":2888")
+	})
+}
+
+// TestLeaderKeepsOneFollower: of five servers one is dead, and the leader is cut off from two others.
+func TestLeaderKeepsOneFollower(t *testing.T) {
+	testbed.Need(t)
+	t.Parallel()
+	e, ctx := start(t, Options{Servers: 5}), t.Context()
+	before, err := e.awaitLeader(ctx, 0)
+	must(t, err)
+	rest := slices.DeleteFunc([]int{1, 2, 3, 4, 5}, func(sid int) bool { return sid == before.sid })
+	e.servers[rest[0]].kill()
+	for _, sid := range rest[1:3] {
+		must(t, e.net.Shape(ctx, before.sid, sid, testbed.Shape{Loss: 1}))
+		must(t, e.net.Shape(ctx, sid, before.sid, testbed.Shape{Loss: 1}))
+	}
+	began := time.Now()
+	must(t, await(ctx, "three servers to serve in a new epoch", func() bool { return serveAfter(ctx, e, before, rest[1:]) }))
+	t.Logf("they serve after %v", time.Since(began))
+}
+
+// serveAfter reports whether all these servers serve, and one of them leads a later term.
+func serveAfter(ctx context.Context, e *Ensemble, before term, sids []int) bool {
+	later := false
+	for _, sid := range sids {
+		a := e.srvr(ctx, sid)
+		if a.Mode == "" {
+			return false
+		}
+		later = later || a.Zxid.Epoch() > before.epoch
+	}
+	return later
+}
