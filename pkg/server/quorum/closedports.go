@@ -64,16 +64,38 @@ func (c *closedPorts) closed() []zab.Sid {
 	})
 }
 
-// keepTrying tries the quorum ports until Run ends.
+// keepTrying tries the quorum ports now and then until Run ends.
 func (p *Peer) keepTrying() {
 	for began := time.Now(); pause(p.ctx, tryEvery-time.Since(began)); {
 		began = time.Now()
-		p.tryPorts()
+		p.tryPorts(p.cfg.CnxTimeout, func(sid zab.Sid) { p.ports.failed(sid, 1) })
 	}
 }
 
-// tryPorts connects to the quorum port of each other voter that keeps it open, and sends nothing.
-func (p *Peer) tryPorts() {
+// tryForElection tries the quorum ports when an election begins, so that zab can pass over all closed ones at once.
+func (p *Peer) tryForElection(now time.Time) {
+	if p.cfg.Heartbeat == 0 || now.Sub(p.triedPorts) < dialLimit/2 {
+		return
+	}
+	p.triedPorts = now
+	p.running.Go(func() {
+		p.tryPorts(dialLimit, func(sid zab.Sid) {
+			if pause(p.ctx, time.Until(now.Add(dialLimit))) { // by then, a server that has just ended is no longer heard
+				p.inbox.put(func() { p.passOver(sid) })
+			}
+		})
+	})
+}
+
+// passOver reports a closed port during an election. A server that is still heard is not merely down.
+func (p *Peer) passOver(sid zab.Sid) {
+	if p.zab.Unreached(sid) {
+		p.ports.failed(sid, closedAfter)
+	}
+}
+
+// tryPorts connects to the quorum port of each other voter that runs and keeps it open, and sends nothing.
+func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, sid := range p.Status().Members.Voters {
@@ -83,10 +105,10 @@ func (p *Peer) tryPorts() {
 		}
 		if m := p.directory.member(sid); connected && listens && m != nil && !p.directory.sharesQuorumPort(sid) {
 			all.Go(func() {
-				conn, err := dialAny(p.ctx, p.cfg.CnxTimeout, m.QuorumAddresses(), nil, nil)
+				conn, err := dialAny(p.ctx, timeout, m.QuorumAddresses(), nil, nil)
 				if err != nil {
 					p.log.Debug("cannot reach the quorum port", "of", sid, "err", err)
-					p.ports.failed(sid, 1)
+					failed(sid)
 					return
 				}
 				p.ports.forget(sid)

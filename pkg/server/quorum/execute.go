@@ -95,6 +95,7 @@ func (p *Peer) enter(place zab.RoleChange) {
 	case place.Role == zab.Looking:
 		p.counts.lookingSince = now
 		p.endMeeting(now)
+		p.tryForElection(now)
 		p.closeLinks()
 		clear(p.followed)
 	case p.place.Role == zab.Looking:

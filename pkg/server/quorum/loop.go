@@ -48,6 +48,7 @@ type Peer struct {
 	dialling    *dialAttempt      // nil if there is none
 	acceptor    *acceptor         // nil while the quorum port is closed
 	meeting     meeting
+	triedPorts  time.Time         // see tryForElection
 	staged      Staged            // received with the SNAP packet that is being processed
 	rebasing    uint64            // mark of the last job that changes the log's base; 0 if done
 	afterRebase []func()          // calls of the machine that wait for that job

@@ -205,6 +205,17 @@ func (p *Peer) leaveUnreached() {
 	p.lookBecause("cannot connect to server %d, which was elected", p.following.leader)
 }
 
+// Unreached reports that a voter does not accept a connection to its quorum port. Calling it is optional. If the
+// driver tries all ports when an election begins, several such voters do not cost an election each. It returns whether
+// the voter is heard and so is passed over.
+func (p *Peer) Unreached(sid Sid) bool {
+	if !p.tells(sid) || !p.hears(sid) || p.place.Serving {
+		return false
+	}
+	p.live.unreached[sid] = unreached{p.live.unreached[sid].times, p.ids.now + p.heartbeats(unreachedFor)}
+	return true
+}
+
 // noteUnreached is called at the end of a role, and records a leader that was not reached. That may be this server.
 func (p *Peer) noteUnreached() {
 	f, lead, u := p.following, p.leading, p.live.unreached[p.place.Leader]

@@ -133,6 +133,7 @@ func (p *Peer) noteHealth(in Packet) {
 	if c == nil || c.run != in.Sender.run() {
 		c = &contact{run: in.Sender.run(), beats: in.Sender != nil && in.Sender.Health&Heartbeats != 0}
 		p.live.others[in.From] = c
+		delete(p.live.unreached, in.From)
 	}
 	if in.Kind == Notification && c.beats && in.Sender.Standing != nil {
 		c.says, c.heardAt = in.Sender, p.ids.now
@@ -277,7 +278,7 @@ func (p *Peer) tickHeartbeat() {
 func (p *Peer) lacksQuorum() bool {
 	lead := p.leading
 	answers := func(l *learner) bool {
-		joins := l.stage < served && (p.hears(l.sid) || l.sender != nil && l.sender.NoVote) // it may be writing a snapshot
+		joins := l.stage > informed && l.stage < served && (p.hears(l.sid) || l.sender != nil && l.sender.NoVote) // it may be writing a snapshot
 		return lead.helps(l) && (joins || !p.beating(l.sid) || l.silent < p.heartbeats(complainAfter))
 	}
 	if lead.lacking++; lead.stage == proposing || p.hasLearnerQuorum(answers) {

@@ -172,6 +172,15 @@ func (w *world) drawGraph(healthy []int) {
 
 func (w *world) blocks(l *link) block { return w.firewall.quorum[route{l.learner, l.leader}] }
 
+// tryPorts is called in each tick, and reports the closed quorum ports a second after an election has begun, as package quorum does.
+func (s *server) tryPorts() {
+	for _, to := range s.servers {
+		if s.firewall.quorum[route{s.host, to.host}] != open && slices.ContainsFunc(s.looked, func(at time.Time) bool { return time.Since(at) == time.Second }) {
+			s.peer.Unreached(to.sid)
+		}
+	}
+}
+
 // writes reports whether a leader can commit a new session. One that cannot gets a longer log than the others.
 func (w *world) writes() bool {
 	return slices.ContainsFunc(w.servers, func(s *server) bool {

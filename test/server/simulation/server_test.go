@@ -66,7 +66,8 @@ type server struct {
 	busy     bool           // it applies nothing while it serves
 	delayed  []zab.Proposal // by that
 
-	withoutHeartbeats bool // like a server of Apache ZooKeeper
+	looked            []time.Time // when it began elections, see tryPorts
+	withoutHeartbeats bool        // like a server of Apache ZooKeeper
 
 	committedLog []zab.Proposal // what was applied when the server ended
 
@@ -352,6 +353,9 @@ func (s *server) execute(r zab.Ready) {
 func (s *server) enter(place zab.RoleChange) {
 	if s.place = place; place.Role == zab.Looking {
 		s.syncs, s.contact = nil, contact{}
+		if n := len(s.looked); n == 0 || time.Since(s.looked[n-1]) >= time.Second/2 {
+			s.looked = append(s.looked, time.Now())
+		}
 	}
 	live := s.peer.Liveness()
 	term := quorum.Term{RoleChange: place, Stalled: live.Stalled}

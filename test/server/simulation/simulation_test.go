@@ -213,6 +213,7 @@ func (w *world) ticks() {
 			if s.leads(s.place.Epoch) && s.config.Heartbeat > 0 {
 				s.beginContact()
 			}
+			s.tryPorts()
 			s.peer.Tick()
 			s.collect()
 		}
