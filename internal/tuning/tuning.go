@@ -8,7 +8,12 @@ import (
 	"os"
 	"strconv"
 	"sync/atomic"
+	"time"
 )
+
+// KeepFor is how long a connection keeps memory that a burst has needed. There may be very many idle
+// connections, and a busy one can afford to allocate that seldom.
+const KeepFor = 500 * time.Millisecond
 
 // A Limit names a size or a number at which a server takes another path.
 type Limit string

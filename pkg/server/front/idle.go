@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/internal/backing"
+	"github.com/zkctl/zkctl/internal/tuning"
 )
 
 // smallBuffer is the most that an idle connection keeps for a request, and for its answers.
@@ -15,7 +15,7 @@ const smallBuffer = 1 << 10
 // idles waits briefly for the next request, and reports whether nothing has arrived. If something has, this
 // was the read that the request needs anyway.
 func (c *conn) idles(r *bufio.Reader) (bool, error) {
-	c.setDeadline(min(backing.KeepFor, c.pc.SessionTimeout()/16))
+	c.setDeadline(min(tuning.KeepFor, c.pc.SessionTimeout()/16))
 	_, err := r.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return true, nil
@@ -29,7 +29,7 @@ func (c *conn) shrinkLater() {
 		return
 	}
 	c.shrinking = true
-	time.AfterFunc(backing.KeepFor, func() {
+	time.AfterFunc(tuning.KeepFor, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.shrinking, c.spare = false, (batch{}); len(c.queued.buf) == 0 {

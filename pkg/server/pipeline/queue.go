@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/internal/backing"
+	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -58,7 +58,7 @@ func (req *request) matches(o *outcome) bool {
 	return req.Xid == o.xid && req.open() && !req.held && (req.Op == proto.OpSync) == o.sync
 }
 
-// The greatest capacities of an empty queue that are kept: for [backing.KeepFor], and for ever.
+// The greatest capacities of an empty queue that are kept: for [tuning.KeepFor], and for ever.
 const keepQueue, smallQueue = 128, 4
 
 // An outcome is the result of the write or sync xid; t and res are nil for a sync.
@@ -252,7 +252,7 @@ func (c *Conn) next() (request, bool) {
 			c.queue, c.queueMemory = nil, nil
 		} else if len(c.queueMemory) > smallQueue && !c.shrinking {
 			c.shrinking = true
-			time.AfterFunc(backing.KeepFor, c.shrink)
+			time.AfterFunc(tuning.KeepFor, c.shrink)
 		}
 		c.p.stats.sessions.Add(-1)
 	}

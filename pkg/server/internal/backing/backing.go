@@ -2,12 +2,6 @@
 // append alone, such a slice needs new memory forever.
 package backing
 
-import "time"
-
-// KeepFor is how long a connection keeps memory that a burst has needed. There may be very many idle
-// connections, and a busy one can afford to allocate that seldom.
-const KeepFor = 500 * time.Millisecond
-
 // An Array is the memory of one such slice. The zero value is ready for use.
 type Array[T any] []T
 
