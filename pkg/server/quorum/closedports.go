@@ -22,46 +22,37 @@ const (
 	tryEvery = 10 * time.Second
 	// closedAfter is the number of tries that must fail. They take longer than the connection to a host that has lost power lasts.
 	closedAfter = 5
-	// forgetAfter is how long a port counts as closed that cannot be tried, because its server only opens it to lead.
-	forgetAfter = 10 * time.Minute
 )
 
 var errDialHangs = errors.New("the host does not answer")
 
 // closedPorts records the quorum ports that this server could not connect to. It is safe for concurrent use.
 type closedPorts struct {
-	mu sync.Mutex
-	of map[zab.Sid]closedPort
-}
-
-type closedPort struct {
-	failures int
-	last     time.Time
+	mu       sync.Mutex
+	failures map[zab.Sid]int
 }
 
 // failed adds to the failures of a port.
 func (c *closedPorts) failed(sid zab.Sid, failures int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.of == nil {
-		c.of = map[zab.Sid]closedPort{}
+	if c.failures == nil {
+		c.failures = map[zab.Sid]int{}
 	}
-	c.of[sid] = closedPort{c.of[sid].failures + failures, time.Now()}
+	c.failures[sid] += failures
 }
 
 func (c *closedPorts) forget(sid zab.Sid) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.of, sid)
+	delete(c.failures, sid)
 }
 
 // closed returns the servers whose ports count as closed.
 func (c *closedPorts) closed() []zab.Sid {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.of)), func(sid zab.Sid) bool {
-		return c.of[sid].failures < closedAfter || time.Since(c.of[sid].last) > forgetAfter
-	})
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(c.failures)), func(sid zab.Sid) bool { return c.failures[sid] < closedAfter })
 }
 
 // keepTrying tries the quorum ports now and then until Run ends.
@@ -94,16 +85,14 @@ func (p *Peer) passOver(sid zab.Sid) {
 	}
 }
 
-// tryPorts connects to the quorum port of each other voter that runs and keeps it open, and sends nothing.
+// tryPorts connects to the quorum port of each other voter, and sends nothing.
 func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	for _, sid := range p.Status().Members.Voters {
-		connected, listens := p.election.connected(sid)
-		if !connected {
+		if m := p.directory.member(sid); m == nil || !p.canTry(sid) {
 			p.ports.forget(sid)
-		}
-		if m := p.directory.member(sid); connected && listens && m != nil && !p.directory.sharesQuorumPort(sid) {
+		} else {
 			all.Go(func() {
 				conn, err := dialAny(p.ctx, timeout, m.QuorumAddresses(), nil, nil)
 				if err != nil {
@@ -118,14 +107,16 @@ func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
 	}
 }
 
-// connected reports whether a server has a connection to the election port, and whether it keeps its quorum port open.
-func (e *election) connected(sid zab.Sid) (connected, listens bool) {
+// canTry reports whether a server runs, and keeps its quorum port open while it does not lead.
+func (p *Peer) canTry(sid zab.Sid) bool {
+	return p.election.listens(sid) && !p.directory.sharesQuorumPort(sid)
+}
+
+func (e *election) listens(sid zab.Sid) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if c := e.others[sid]; c != nil {
-		return c.conn != nil, c.listens
-	}
-	return false, false
+	c := e.others[sid]
+	return c != nil && c.conn != nil && c.listens
 }
 
 // sharesQuorumPort reports whether another member has the same quorum address. That works while only the leader opens it.
@@ -160,7 +151,7 @@ func (p *Peer) endMeeting(now time.Time) {
 		return
 	}
 	p.log.Log(p.ctx, level, "cannot connect to the quorum port of the leader", "leader", p.place.Leader, "address", addresses, "err", cmp.Or(m.err, errDialHangs))
-	if connected, _ := p.election.connected(p.place.Leader); connected && now.Sub(m.began) >= dialLimit*3/4 {
+	if p.canTry(p.place.Leader) && now.Sub(m.began) >= dialLimit*3/4 {
 		p.ports.failed(p.place.Leader, closedAfter)
 	}
 }
@@ -169,9 +160,9 @@ func (p *Peer) endMeeting(now time.Time) {
 func (p *Peer) reportClosedPorts() {
 	var closed []string
 	for _, sid := range p.ports.closed() {
-		if connected, _ := p.election.connected(sid); !connected {
+		if m := p.directory.member(sid); m == nil || !p.canTry(sid) {
 			p.ports.forget(sid)
-		} else if m := p.directory.member(sid); m != nil {
+		} else {
 			closed = append(closed, fmt.Sprintf("server %d at %s", sid, strings.Join(m.QuorumAddresses(), " or ")))
 		}
 	}
