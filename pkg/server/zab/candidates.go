@@ -59,7 +59,7 @@ func (p *Peer) tells(sid Sid) bool {
 // hears reports whether a server is heard on the election port. One that does not send its Standing may be silent for long.
 func (p *Peer) hears(sid Sid) bool {
 	c := p.live.others[sid]
-	return c != nil && (c.says == nil || p.ids.now-c.heardAt <= p.heartbeats(heardFor))
+	return c != nil && c.notified && (c.says == nil || p.ids.now-c.heardAt <= p.heartbeats(heardFor))
 }
 
 // avoids reports whether this server has lately left another one, or failed to connect to it.
@@ -101,10 +101,10 @@ func (p *Peer) wouldBack(voter Sid) bool {
 	switch {
 	case voter == p.cfg.Self:
 		return true
-	case c != nil && c.says == nil:
-		return !p.staysOut()
 	case !p.hears(voter):
 		return p.justBegan()
+	case c.says == nil:
+		return !p.staysOut()
 	}
 	ahead := c.says.Epoch > p.epochs.Current || c.says.Epoch == p.epochs.Current && c.says.Standing.Last > p.history.logged
 	return !c.says.NoVote && !p.refuses(voter, p.cfg.Self) && !ahead

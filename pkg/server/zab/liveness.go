@@ -58,8 +58,9 @@ type contact struct {
 	lossyUntil   int    // until then, our link with it counts as losing packets
 	lapses       [2]int // when it fell silent the last two times, the older one first; 0 is never
 
-	says    *Identity // of its last notification; nil without a Standing
-	heardAt int       // when that arrived
+	notified bool      // it was heard on the election port
+	heardAt  int       // the last time
+	says     *Identity // then; nil without a Standing
 }
 
 // suspicion is a follower's state.
@@ -135,8 +136,10 @@ func (p *Peer) noteHealth(in Packet) {
 		p.live.others[in.From] = c
 		delete(p.live.unreached, in.From)
 	}
-	if in.Kind == Notification && c.beats && in.Sender.Standing != nil {
-		c.says, c.heardAt = in.Sender, p.ids.now
+	if in.Kind == Notification {
+		if c.notified, c.heardAt = true, p.ids.now; c.beats && in.Sender.Standing != nil {
+			c.says = in.Sender
+		}
 	}
 	if in.Kind == Notification && c.beats && !in.Sender.NoVote && !p.differs(in.Database) {
 		p.noteSuspicion(c, in)

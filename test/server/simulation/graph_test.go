@@ -42,7 +42,7 @@ func TestAnyGraph(t *testing.T) {
 		t.Run(fmt.Sprint("worker ", worker), func(t *testing.T) {
 			t.Parallel()
 			var slowest time.Duration
-			for seed := *firstFlag + worker; seed < *firstFlag+seeds && !t.Failed(); seed += workers {
+			for seed := *firstFlag + worker; seed < *firstFlag+seeds; seed += workers {
 				inHealthyWorld(t, seed, []int{3, 5, 5, 7, 5}[seed%5], func(w *world) {
 					for range 2 {
 						if w.rnd.Intn(2) == 0 { // the next graph may come at any point of an election
