@@ -107,7 +107,7 @@ func (p *Peer) wouldBack(voter Sid) bool {
 		return !p.staysOut()
 	}
 	ahead := c.says.Epoch > p.epochs.Current || c.says.Epoch == p.epochs.Current && c.says.Standing.Last > p.history.logged
-	return !c.says.NoVote && !p.refuses(voter, p.cfg.Self) && !ahead
+	return !c.says.NoVote && !p.refuses(voter, p.cfg.Self) && !ahead && (!c.bound || p.justBegan())
 }
 
 // prefers reports whether this server gives up its vote for another one.
