@@ -177,6 +177,7 @@ func (w *world) stop() {
 			s.stopPipe()
 		}
 	}
+	time.Sleep(10 * tick) // requests that wait for proof poll
 	synctest.Wait()
 }
 
