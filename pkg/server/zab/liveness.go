@@ -61,7 +61,7 @@ type contact struct {
 	notified bool      // it was heard on the election port
 	heardAt  int       // the last time
 	says     *Identity // then; nil without a Standing
-	bound    bool      // it had another leader than this server
+	bound    bool      // it had a leader, other than this server in its current round
 }
 
 // suspicion is a follower's state.
@@ -139,7 +139,7 @@ func (p *Peer) noteHealth(in Packet) {
 	}
 	if in.Kind == Notification {
 		if c.notified, c.heardAt = true, p.ids.now; c.beats && in.Sender.Standing != nil {
-			c.says, c.bound = in.Sender, in.Role != Looking && in.Vote.Leader != p.cfg.Self
+			c.says, c.bound = in.Sender, in.Role != Looking && (in.Vote.Leader != p.cfg.Self || in.Vote.Round != p.round)
 		}
 	}
 	if in.Kind == Notification && c.beats && !in.Sender.NoVote && !p.differs(in.Database) {

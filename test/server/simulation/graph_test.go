@@ -43,20 +43,33 @@ func TestAnyGraph(t *testing.T) {
 			t.Parallel()
 			var slowest time.Duration
 			for seed := *firstFlag + worker; seed < *firstFlag+seeds; seed += workers {
-				inHealthyWorld(t, seed, []int{3, 5, 5, 7, 5}[seed%5], func(w *world) {
-					for range 2 {
-						if w.rnd.Intn(2) == 0 { // the next graph may come at any point of an election
-							w.drawGraph(nil)
-							w.writeFor(w.rnd.Intn([]int{30, graphTicks}[w.rnd.Intn(2)]))
-						}
-						w.drawGraph(w.rnd.Perm(len(w.servers))[:len(w.servers)/2+1])
-						slowest = max(slowest, w.awaitService())
-					}
-				})
+				slowest = max(slowest, playGraphs(t, seed))
 			}
 			t.Logf("the longest time without service: %v", slowest)
 		})
 	}
+}
+
+// TestHardGraphs has the seeds of TestAnyGraph that found faults.
+func TestHardGraphs(t *testing.T) {
+	for _, seed := range []int64{99, 174, 208, 223, 1471, 2481, 3802, 5305, 5523, 5988, 6689, 7723, 8408, 9502, 29101} {
+		playGraphs(t, seed)
+	}
+}
+
+// playGraphs returns the longest time without service.
+func playGraphs(t *testing.T, seed int64) (slowest time.Duration) {
+	inHealthyWorld(t, seed, []int{3, 5, 5, 7, 5}[seed%5], func(w *world) {
+		for range 2 {
+			if w.rnd.Intn(2) == 0 { // the next graph may come at any point of an election
+				w.drawGraph(nil)
+				w.writeFor(w.rnd.Intn([]int{30, graphTicks}[w.rnd.Intn(2)]))
+			}
+			w.drawGraph(w.rnd.Perm(len(w.servers))[:len(w.servers)/2+1])
+			slowest = max(slowest, w.awaitService())
+		}
+	})
+	return slowest
 }
 
 // TestLeaderThatCannotLead has the cases that users met.
