@@ -72,7 +72,9 @@ func TestIdleAfterBurst(t *testing.T) {
 			c.raw(part)
 			time.Sleep(200 * time.Millisecond) // the silence is the input
 		}
-		c.reply(c.xid)
+		if code, _ := c.reply(c.xid); code != 0 {
+			t.Fatalf("setData: %v", code)
+		}
 	}
 	c.gone("a silent client")
 }

@@ -39,7 +39,7 @@ func TestTrustEmptyIsForOneStart(t *testing.T) {
 // acknowledged after an incomplete truncation, and the next start completes it (ZOOKEEPER-3701).
 func TestTruncateWithFailingDisk(t *testing.T) {
 	for n := 0; ; n++ {
-		d, s, r := withHistory(t)
+		d, s, _ := withHistory(t)
 		d.FailAt(d.Ops()+n, syscall.ENOSPC) // once; what follows it works again
 		err := s.Truncate(5)
 		if err == nil {
@@ -53,7 +53,7 @@ func TestTruncateWithFailingDisk(t *testing.T) {
 				t.Errorf("operation %d failed, after it: %v", n, after)
 			}
 		}
-		_, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
+		_, r := mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 		if got := zxidsOf(r.Tree); r.LastZxid != 5 && r.LastZxid != 12 || int64(len(got)) != r.LastZxid {
 			t.Errorf("operation %d failed: recovered 0x%x, the tree holds %x", n, r.LastZxid, got)
 		}

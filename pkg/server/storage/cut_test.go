@@ -46,14 +46,14 @@ func treeAt(zxid int64) *tree.Tree {
 
 func TestTruncate(t *testing.T) {
 	for _, to := range []int64{0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12} {
-		d, s, r := withHistory(t)
+		d, s, _ := withHistory(t)
 		if err := s.Truncate(to); err != nil {
 			t.Fatalf("truncate to %d: %v", to, err)
 		}
 		if err := s.Append(recs(to+1, to+1)); err == nil {
 			t.Fatal("append went on without recover")
 		}
-		s, r = mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
+		s, r := mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 		if r.LastZxid != to || int64(len(zxidsOf(r.Tree))) != to || len(r.Warnings) != 0 {
 			t.Fatalf("truncate to %d: recovered 0x%x %q", to, r.LastZxid, r.Warnings)
 		}
@@ -141,10 +141,10 @@ func TestEveryCrashPointOfInstall(t *testing.T) {
 }
 
 func TestInstallLeavesNoOldRecord(t *testing.T) {
-	d, s, r := withHistory(t)
+	d, s, _ := withHistory(t)
 	testutil.Must(t, s.Install(treeAt(7).Snapshot(), nil))
 	mustAppend(t, s, recs(8, 9)...)
-	s, r = mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
+	s, r := mustOpen(t, testOptions(d.Crash(faultdisk.Nothing)))
 	wantZxids(t, r, 1, 2, 3, 4, 5, 6, 7, 8, 9)
 	snaps, logs, err := s.list()
 	if err != nil || len(logs) != 1 || logs[0].Name != "log.8" || snaps[len(snaps)-1].Name != "snapshot.7" {
@@ -220,9 +220,9 @@ func TestReadEpochs(t *testing.T) {
 }
 
 func TestStaleIntentIsForgotten(t *testing.T) {
-	d, _, r := withHistory(t)
+	d, _, _ := withHistory(t)
 	put(t, d, "/data/version-2/zkctl.intent", []byte("truncate 0x3 0x6\n"))
-	_, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
+	_, r := mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 	if r.LastZxid != 12 {
 		t.Fatalf("recovered 0x%x", r.LastZxid)
 	}

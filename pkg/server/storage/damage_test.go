@@ -255,7 +255,7 @@ func TestDamage(t *testing.T) {
 }
 
 func TestInvalidSnapshotsAreSkippedOnlyWithWholeLog(t *testing.T) {
-	d, _, r := withHistory(t)
+	d, _, _ := withHistory(t)
 	put(t, d, snap8, get(t, d, snap8)[:200])
 	d = d.Crash(faultdisk.All)
 	r, err := tryRecover(d)

@@ -357,7 +357,7 @@ func TestReplacedWithFullDisk(t *testing.T) {
 // TestDiskErrorDeletesNothing: any other disk error stops the server before it deletes data.
 func TestDiskErrorDeletesNothing(t *testing.T) {
 	for _, op := range []string{"mkdir", "write", "sync", "rename", "link", "syncdir"} {
-		d, s, r := withHistory(t)
+		d, s, _ := withHistory(t)
 		for _, pattern := range []string{"replaced-*", "log.*", ReplacedInfoName} {
 			d.Fail(op, pattern, syscall.EIO)
 		}
@@ -365,7 +365,7 @@ func TestDiskErrorDeletesNothing(t *testing.T) {
 			t.Fatalf("%s fails: %v", op, err)
 		}
 		d.Fail("", "", nil)
-		s, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
+		s, r := mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 		if r.LastZxid != 7 {
 			t.Fatalf("%s failed: the next start ended it with 0x%x", op, r.LastZxid)
 		}
@@ -409,9 +409,9 @@ func TestReplacedIsCopied(t *testing.T) {
 func TestIntentOfAnOlderRelease(t *testing.T) {
 	for text, want := range map[string]int64{"truncate 0x3 0xc": 3, "install 0x8 0xc": 8, "install 0x9 0xc": 12} {
 		for _, b := range [][]byte{[]byte(text), addChecksum(intentName, text)} {
-			d, s, r := withHistory(t)
+			d, _, _ := withHistory(t)
 			put(t, d, "/data/version-2/zkctl.intent", b)
-			s, r = mustOpen(t, testOptions(d.Crash(faultdisk.All)))
+			s, r := mustOpen(t, testOptions(d.Crash(faultdisk.All)))
 			if r.LastZxid != want || hasFile(t, s, "/data/version-2", intentName) {
 				t.Fatalf("%s: recovered 0x%x", text, r.LastZxid)
 			}

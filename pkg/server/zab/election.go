@@ -222,7 +222,7 @@ func (p *Peer) onNotification(in Packet) error {
 	}
 	switch {
 	case p.election == nil:
-		if in.Role == Looking || p.leading != nil && in.Role == Following && p.tells(in.From) { // see tickSuspicion
+		if in.Role == Looking || p.leading != nil && in.Role == Following && p.tells(in.From) { // see watchesLeader
 			p.answer(in.From, p.vote)
 		}
 	case p.foreign[in.Vote.Leader] != 0:

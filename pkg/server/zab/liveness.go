@@ -175,12 +175,20 @@ func (p *Peer) noteLapse(sid Sid) {
 	c.lapses = [2]int{c.lapses[1], p.ids.now}
 }
 
-// tickSuspicion leaves a leader that a quorum suspects. The link of a voter that is still joining may be silent for long,
-// so that one also asks on the election port.
+// watchesLeader reports whether silence on the link counts against the leader. While a voter joins, the link may be silent
+// for long. It then counts only if the leader is silent on the election port too, or does not accept the connection.
+func (p *Peer) watchesLeader() bool {
+	f := p.following
+	if !p.joins() {
+		return p.beating(f.leader)
+	}
+	return p.choosesCandidates() && p.tells(f.leader) && (!p.hears(f.leader) || p.connects() && f.latecomer)
+}
+
+// tickSuspicion leaves a leader that a quorum suspects.
 func (p *Peer) tickSuspicion() {
 	f := p.following
-	inTouch := p.hears(f.leader) && !(p.connects() && f.latecomer)
-	if !p.beating(f.leader) || p.joins() && (inTouch || !p.choosesCandidates() || !p.tells(f.leader)) {
+	if !p.watchesLeader() {
 		return
 	}
 	if f.unheard++; !p.suspects(f.leader) {
