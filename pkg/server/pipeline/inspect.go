@@ -47,7 +47,7 @@ func (p *Pipeline) wallTime(ns int64) time.Time {
 		return time.UnixMilli(0)
 	}
 	now := time.Now()
-	return time.UnixMilli(now.Add(time.Duration(ns) - now.Sub(p.start)).UnixMilli())
+	return time.UnixMilli(now.Add(time.Duration(ns) - now.Sub(*p.start.Load())).UnixMilli())
 }
 
 // ConnectionCount returns the number of connections.
@@ -111,7 +111,7 @@ func (p *Pipeline) ResetConnectionStats() {
 // ExpiryBuckets returns the sessions by the time at which they expire, or nil on a learner,
 // which does not know them. at converts the time of a bucket to wall clock time.
 func (p *Pipeline) ExpiryBuckets() (buckets []session.Bucket, at func(session.Bucket) time.Time) {
-	at = func(b session.Bucket) time.Time { return p.start.Add(time.Duration(b.At) * time.Millisecond) }
+	at = func(b session.Bucket) time.Time { return p.start.Load().Add(time.Duration(b.At) * time.Millisecond) }
 	if cur := p.term.Load(); cur != nil && cur.leading() {
 		buckets = cur.sessions.Buckets()
 	}

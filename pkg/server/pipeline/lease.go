@@ -23,8 +23,8 @@ type contact struct{ touched, quorum atomic.Int64 }
 // from the goroutine that calls Term.
 func (p *Pipeline) Contact(c quorum.Contact) {
 	raise := func(known *atomic.Int64, t time.Time) {
-		if t.After(p.start) {
-			known.Store(max(known.Load(), int64(t.Sub(p.start))))
+		if start := *p.start.Load(); t.After(start) {
+			known.Store(max(known.Load(), int64(t.Sub(start))))
 		}
 	}
 	raise(&p.contact.touched, c.Touched)

@@ -14,7 +14,7 @@ import (
 // pause lets time pass in which nothing of the pipeline runs, not even its timers.
 func (f *fixture) pause(d time.Duration) {
 	synctest.Wait()
-	f.p.start = f.p.start.Add(-d)
+	f.p.start.Store(new(f.p.start.Load().Add(-d)))
 }
 
 // pingLater sends a ping, and returns the channel for the error of Request.

@@ -69,7 +69,7 @@ type Pipeline struct {
 
 	compatibleWith apache.Version
 	ids            *session.IDs
-	start          time.Time
+	start          atomic.Pointer[time.Time] // tests move it to imitate a pause
 
 	mu         sync.RWMutex // the tree, and the order of replies and events
 	reading    atomic.Int64 // clients' reads that hold mu
@@ -137,7 +137,7 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 		cfg.Auth = auth.Default()
 	}
 	p := &Pipeline{
-		cfg: cfg, store: store, log: cfg.Logger, start: time.Now(), m: metrics.OrNew(cfg.Metrics),
+		cfg: cfg, store: store, log: cfg.Logger, m: metrics.OrNew(cfg.Metrics),
 		ids:     session.NewIDs(int64(cfg.Self), time.Now().UnixMilli()),
 		tree:    recovered.Tree,
 		watches: watch.New[*Conn](),
@@ -148,6 +148,7 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 
 		multiReads: make(chan struct{}, max(4, runtime.GOMAXPROCS(0))),
 	}
+	p.start.Store(new(time.Now()))
 	p.applying = workqueue.New(p.helpers, p.applyItems, p.answers.write)
 	p.writes = workqueue.New(p.helpers, p.prepareItems, nil)
 	p.helpers.Add(p.writes) // the consensus adds its own ones, and Start the last one
@@ -229,7 +230,7 @@ func (p *Pipeline) ReadOnly() bool {
 }
 
 // clock returns the time since the pipeline was made. It is monotonic.
-func (p *Pipeline) clock() time.Duration { return time.Since(p.start) }
+func (p *Pipeline) clock() time.Duration { return time.Since(*p.start.Load()) }
 
 // monotonic returns clock in ms.
 func (p *Pipeline) monotonic() int64 { return p.clock().Milliseconds() }
