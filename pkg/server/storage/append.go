@@ -40,7 +40,6 @@ func (s *Store) Append(records []Record) error {
 			return s.fail(fmt.Errorf("begin log file: %w", err))
 		}
 	}
-	s.seg.records += int64(len(records))
 	added := LogVolume{Txns: int64(len(records)), Bytes: int64(len(s.buf) - before)}
 	if len(s.buf) >= writeStep {
 		if err := s.write(); err != nil {

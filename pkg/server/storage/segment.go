@@ -29,11 +29,9 @@ const (
 	// longestOf is the number of batches after which the longest one is forgotten, at the latest
 	// after twice as many.
 	longestOf = 64
-	// cacheStep is how much of a log of large records stays in the page cache at least, and how much
-	// is dropped at once.
+	// cacheStep is how much of the current log file stays in the page cache at least, and how much is
+	// dropped at once.
 	cacheStep = 8 << 20
-	// largeRecord is the average length from which records are large.
-	largeRecord = 32 << 10
 )
 
 // segment is the log file that is currently written.
@@ -55,8 +53,7 @@ type segment struct {
 	batches int        // number of the last ones
 	usual   int64      // moving average of the lengths of batches
 
-	cached  int64 // dropCache has decided on everything before this offset
-	records int64 // appended since then
+	dropped int64 // everything before this offset was dropped from the page cache
 
 	markBuf [markSize]byte
 	zeros   []byte
@@ -143,17 +140,14 @@ func (g *segment) sync(b []byte) error {
 	return g.writeMark(placedMark{mark{from: end}, otherPlace(m.at)})
 }
 
-// dropCache frees the cached pages of large records that are durable. They would soon fill the page
-// cache, and the kernel reuses freed pages at a lower cost than it finds others.
+// dropCache frees the cached pages of older records that are durable. Logs and snapshots are seldom read
+// again, and would soon fill the page cache. The kernel reuses freed pages at a lower cost than it finds
+// others, and syncs can stall for hundreds of milliseconds while it reclaims many at once.
 func (g *segment) dropCache() {
-	end := g.synced/cacheStep*cacheStep - cacheStep
-	if end <= g.cached {
-		return
+	if end := g.synced/cacheStep*cacheStep - cacheStep; end > g.dropped {
+		disk.DropCache(g.file, g.dropped, end-g.dropped)
+		g.dropped = end
 	}
-	if end-g.cached >= g.records*largeRecord {
-		disk.DropCache(g.file, g.cached, end-g.cached)
-	}
-	g.cached, g.records = end, 0
 }
 
 // keepMark makes sure that a durable mark remains after records up to end. Only if they are longer
@@ -280,6 +274,7 @@ func (g *segment) close(b []byte) error {
 	if err == nil {
 		err = g.file.Sync()
 	}
+	disk.DropCache(g.file, 0, g.pos)
 	return errors.Join(err, g.file.Close())
 }
 

@@ -235,6 +235,7 @@ func (w *fileWriter) writePiece() error {
 	err := disk.WriteBack(w.f, w.written, w.piece)
 	took := time.Since(start)
 	w.written += w.piece
+	disk.DropCache(w.f, 0, w.written) // see segment.dropCache; from 0, since a large page can span pieces
 	w.piece = nextPiece(w.piece, took)
 	if n := w.syncs(); n != w.seen {
 		w.seen = n

@@ -55,7 +55,7 @@ func WriteBack(f File, off, n int64) error {
 	return nil
 }
 
-// DropCache tells the system that a part of a file will probably not be read. It may do nothing.
+// DropCache tells the system that a part of a file will probably not be read; n is 0 for all the rest. It may do nothing.
 func DropCache(f File, off, n int64) {
 	if f, ok := f.(interface{ dropCache(off, n int64) }); ok {
 		f.dropCache(off, n)
