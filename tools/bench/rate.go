@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/bench"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // The load at a fixed rate.
@@ -43,6 +45,9 @@ func (s *suite) measureRate(ctx context.Context) (err error) {
 	for _, i := range turns(len(groups), fixedRounds) {
 		g, row := groups[i], &rows[i]
 		s.progress("%s: %d sets per second", g.name, fixedRate)
+		if err := errors.Join(emptyCache(groups), sleep(ctx, load.Duration/10)); err != nil {
+			return err
+		}
 		before, stop := g.snapshots(), probeDisk(ctx, g.dir)
 		r, err := g.load(ctx, benches[i], load)
 		pause, probed := stop()
@@ -57,6 +62,29 @@ func (s *suite) measureRate(ctx context.Context) (err error) {
 	return nil
 }
 
+// emptyCache writes the files of all servers to the disk, and drops them from the page cache. Otherwise the kernel would do
+// that during the next round, which would pay for what the other kind of servers has written.
+func emptyCache(groups []*group) error {
+	var files []string
+	for _, g := range groups {
+		files = append(files, g.files("*")...)
+	}
+	for _, path := range files {
+		f, err := disk.OS{}.OpenFile(path, os.O_RDONLY, 0)
+		if errors.Is(err, fs.ErrNotExist) { // a snapshot was renamed
+			continue
+		} else if err != nil {
+			return err
+		}
+		err = f.Sync()
+		disk.DropCache(f, 0, 0)
+		if err := errors.Join(err, f.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // rateTable has the results at the fixed rate.
 type rateTable struct {
 	PerSecond, Clients int
@@ -64,11 +92,14 @@ type rateTable struct {
 	Rows               []rateRow
 }
 
-// snapshots returns the number of snapshots of all servers.
-func (g *group) snapshots() int {
-	files, _ := filepath.Glob(filepath.Join(g.dir, "*", "version-2", "snapshot.*")) // the pattern is valid
-	return len(files)
+// files returns the data files of all servers that match a pattern.
+func (g *group) files(pattern string) []string {
+	files, _ := filepath.Glob(filepath.Join(g.dir, "*", "version-2", pattern)) // the pattern is valid
+	return files
 }
+
+// snapshots returns the number of snapshots of all servers.
+func (g *group) snapshots() int { return len(g.files("snapshot.*")) }
 
 // probeEvery is the pause between the writes of probeDisk.
 const probeEvery = 20 * time.Millisecond
