@@ -62,6 +62,7 @@ const (
 	RunUnfinished     Code = "run-unfinished"
 	LoginsDiffer      Code = "logins-differ"
 	ClientsShutOut    Code = "clients-shut-out"
+	DataVolatile      Code = "data-volatile"
 )
 
 type about struct {
@@ -121,6 +122,7 @@ func catalogue() map[Code]about {
 		InventoryMismatch: {Error, "commands that change hosts refuse this inventory, and other findings may be about another ensemble"},
 		RunUnfinished:     {Warning, "the servers may have different settings, programs or data, and TLS or logins may be only partly in force"},
 		LoginsDiffer:      {Warning, "whether a client can log in depends on the server that it connects to"},
+		DataVolatile:      {Warning, "if that happens on most hosts, as after a power cut, the data are lost"},
 		DataMissing:       {Error, "a server must not start without the data that it had; " + downWhy},
 	}
 	for _, c := range condition.Codes() {

@@ -215,6 +215,9 @@ func TestFindings(t *testing.T) {
 		"migration": {func(f *Facts) {
 			f.Servers[1].Status.Version, f.Servers[1].Host.Apache = "3.8.0-5a02a05, built on x", true
 		}, MixedVersions, "", "zk2: 3.8.0-5a02a05", "zkctl plan -i hosts.yaml --only zk2 --take-over"},
+		"data in /tmp": {func(f *Facts) {
+			f.Servers[0].Host.Volatile = []Volatile{{What: "dataDir /tmp/zk is below /tmp", Remedy: "move it"}}
+		}, DataVolatile, "zk1", "below /tmp", "ssh zk1 sudo df -hT"},
 		"open port": {func(f *Facts) { f.Servers[0].Host.Ports[1].Open = true }, PortOpen, "zk1", "port 8080", "ssh zk1 sudo ss -ltn"},
 		"inventory": {func(f *Facts) { f.Servers[0].Host.Config.Differs = []string{"a", "b"} }, InventoryDiffs, "", "a. There is 1 more difference", "zkctl plan -i hosts.yaml"},
 		"outdated": {func(f *Facts) {

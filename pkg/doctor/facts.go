@@ -74,6 +74,7 @@ type Host struct {
 	Unit          Unit
 	Log           Log
 	Disks         []Disk
+	Volatile      []Volatile
 	Ports         []Port
 	Killed        Killed
 	Purge         Purge

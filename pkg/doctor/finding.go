@@ -53,7 +53,7 @@ func checks() []func(Facts) []Finding {
 	return []func(Facts) []Finding{
 		noQuorum, unfinished, gate, twoLeaders, eachServer(wrongEngine), eachServer(sameID), down, conditions, cutOff,
 		eachServer(shutOut), eachServer(outside), memberLists, missingVotes, logins,
-		eachHost(fragile), flapping, eachHost(diskFilling), eachServer(diskSpace), eachServer(slowSyncs), eachHost(purge), backups,
+		eachHost(fragile), eachHost(volatile), flapping, eachHost(diskFilling), eachServer(diskSpace), eachServer(slowSyncs), eachHost(purge), backups,
 		expiredSessions, lag, eachServer(requests), eachServer(connections), eachServer(openFiles), eachServer(largeData), eachServer(watches), ephemerals, counters,
 		clocks, eachHost(certificates), versions, eachHost(openPorts), inventory,
 	}

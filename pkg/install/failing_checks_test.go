@@ -74,6 +74,9 @@ func runsWith(h *fakeHost, lines string) {
 	}
 }
 
+// killsAnn is the output of hostfact.LogoutScript for a user whose processes end at logout.
+const killsAnn = "KillUserProcesses=b true\nName=ann\nuid=1000\nuser=ann\n"
+
 func failingChecks() []failingCheck {
 	place := func(text string) outputs { return outputs{hostfact.PlaceScript: "/var\t" + text + "\n"} }
 	user := func(h *fakeHost) {
@@ -95,6 +98,8 @@ func failingChecks() []failingCheck {
 		{check: "platform", says: "but the binary", fault: func(h *fakeHost) { h.facts.Arch = "riscv64" }},
 		{check: "rights", says: "ann cannot run as zookeeper", fault: user},
 		{check: "service manager", says: "systemd does not run", keys: "service: {manager: systemd}", fault: noCron},
+		{check: "logout", says: "kills the processes of ann", keys: "service: {manager: builtin}", prints: outputs{hostfact.LogoutScript: killsAnn}},
+		{check: "storage", says: "/tmp/zk is below /tmp", warns: true, prints: outputs{hostfact.StorageScript: "dataDir\t/tmp/zk\t/tmp/zk\ntemporary\t/tmp\t/tmp\n"}},
 		{check: "schedule", says: "to run the purge", fault: noCron},
 		{check: "schedule", says: "to run the backup", keys: "backup: {enabled: true, dir: /backups}", fault: noCron},
 		{check: "configuration", says: "ssl.clientAuth", keys: "config: {ssl.clientAuth: maybe}"},

@@ -29,7 +29,7 @@ import (
 var script string
 
 // readers are the parts of the script that it shares with the installer.
-const readers = hostfact.Disk + hostfact.Servers + hostfact.Journal + hostfact.Setting +
+const readers = hostfact.Disk + hostfact.Storage + hostfact.Servers + hostfact.Journal + hostfact.Setting +
 	"cron_files='" + hostfact.CronFiles + "' apache_purge='" + hostfact.ApachePurge + "'\n"
 
 // Place says where the files of a server are on its host. A host of Apache ZooKeeper may have them elsewhere.
@@ -54,6 +54,14 @@ func (p Place) port() string {
 	}
 	port, _ := p.server.ClientPort()
 	return strconv.Itoa(port)
+}
+
+// backupDir returns the directory of the scheduled backups in the inventory, or "".
+func (p Place) backupDir() string {
+	if p.server == nil || !p.server.Backup.IsEnabled() {
+		return ""
+	}
+	return p.server.Backup.Dir
 }
 
 // PlaceOf returns the places in an inventory, which has all servers.
@@ -84,7 +92,7 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 			}
 		}
 	}
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readers + script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob()}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readers + script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob(), p.backupDir()}, Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return Unread(err)

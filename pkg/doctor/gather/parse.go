@@ -50,6 +50,9 @@ func parse(out string, p Place, now time.Time) *reading {
 		r.Purge.KeepFor = time.Duration(p.server.Purge.KeepFor)
 	}
 	r.readDisks(parts["disks"], parts["files"], now)
+	for _, loss := range hostfact.Volatile(parts["storage"], r.Apache) {
+		r.Volatile = append(r.Volatile, doctor.Volatile(loss))
+	}
 	r.readKilled(parts["killed"], last, strings.TrimSpace(parts["pidfile"]))
 	r.readPurge(parts["purge"])
 	r.readBackup(parts["backup"], strings.TrimSpace(parts["backup record"]), p, zone)

@@ -1,9 +1,9 @@
 # Prints the facts about a server on this host, in parts that begin with a line "@@ name". It follows readers in host.go.
 # $1 zoo.cfg, $2 log file, $3 systemd unit, $4 zkctl, $5 client port
 # $6 is the unit of the purge for an adopted server of Apache ZooKeeper. Nothing is guessed then.
-# $7 is the job of the scheduled backup.
+# $7 is the job of the scheduled backup, and $8 its directory.
 # Without an inventory, $2 and $3 are empty. The files that an installation left say where the log and the unit are.
-cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5 adopted=$6 backup=$7
+cfg=$1 log=$2 unit=$3 zkctl=$4 port=$5 adopted=$6 backup=$7 backups=$8
 if [ -z "$log$adopted" ]; then
   log=$(sed -n 's/^ *"changes": "\(.*\)\/changes.log".*/\1/p' "$(dirname "$cfg")/zkctl.json" 2>/dev/null)/zookeeper.log
 fi
@@ -88,6 +88,8 @@ for d in "$data" "${logs:-$data}" "$(dirname "${log:-/}")"; do
   printf 'disk '; place "$d"
   [ "$disk_free" -ge 2097152 ] || [ $((disk_free * 20)) -ge "$disk_size" ] || largest "$disk_mount"
 done
+
+part storage; storage "$data" "$logs" "$backups"
 
 part files
 for d in "$data" "$logs"; do

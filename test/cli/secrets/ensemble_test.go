@@ -84,7 +84,7 @@ func ensembleRows() []row {
 	), []row{
 		{line: "init --secure --file new/hosts.yaml 127.0.0.1"},
 		{line: "doctor --security", costly: true, status: []int{degraded}},
-		{line: "doctor", costly: true}, // it has no findings, also after --security
+		{line: "doctor", costly: true, status: []int{degraded}}, // it warns if the directory of the test is below /tmp
 		{line: "doctor -i changed.yaml", costly: true, status: []int{degraded}},
 		{line: "znode mv --force /app/moving /app/moved", before: "znode create /app/moving"},
 		{line: "znode delete /app/moved"},

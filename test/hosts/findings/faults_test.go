@@ -292,6 +292,8 @@ func notCaused() map[doctor.Code]string {
 		doctor.ClientsShutOut: "no command of zkctl repairs a firewall: see TestSSHAlone in test/hosts/e2e",
 		doctor.RunUnfinished:  "it follows from a command, not from a fault: see TestRepairAfterHostsReturn in test/hosts/e2e",
 
+		doctor.DataVolatile: "it follows from the inventory, not from a fault: see TestLasting in test/hosts/e2e",
+
 		doctor.WrongEngine: "it needs both servers on one host, and these hosts have one: TestFindings in pkg/doctor has its facts",
 
 		doctor.Code(condition.TreeDiffers):  "the server repairs itself within seconds, and only a bug or damaged memory causes it: TestWrongTreeIsReplaced in test/ensemble",

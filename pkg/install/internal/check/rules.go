@@ -38,6 +38,7 @@ func rules() []func(judge) error {
 		judge.weights,
 		judge.risks,
 		judge.mounts, // --start-empty
+		judge.logout,
 		judge.history,
 		judge.quorum, // restart --at-once
 		judge.forming,

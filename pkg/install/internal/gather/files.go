@@ -149,6 +149,9 @@ func (m *Machine) PlaceOf(dir string) hostfact.Place {
 	return hostfact.ParsePlace(m.Script(hostfact.PlaceScript, dir))
 }
 
+// Logout is [driver.Host.Logout] as a fact.
+func (m *Machine) Logout() hostfact.Logout { return Ask(m, "logout", m.On().Logout) }
+
 // HasAccount reports whether the user and the group of a server exist.
 func (m *Machine) HasAccount(v inventory.Server) (user, group bool) {
 	have := strings.Fields(m.Script(AccountScript, v.Service.User, v.Service.Group))

@@ -223,6 +223,7 @@ func (o *serverOptions) start(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	argv = o.outlasting(c.Context, argv)
 	fmt.Fprintf(o.env.Stdout, "Starting zkctl server with %s ... ", o.config)
 	ctx, cancel := context.WithTimeout(c.Context, o.wait)
 	defer cancel()

@@ -53,6 +53,7 @@ const (
 	platformCheck, rightsCheck, managerCheck, scheduleCheck  = "platform", "rights", "service manager", "schedule"
 	configCheck, openFilesCheck, directoriesCheck, diskCheck = "configuration", "open files", "directories", "disk"
 	addressCheck, idsCheck, networkCheck                     = "address", "ids", "network"
+	storageCheck, logoutCheck                                = "storage", "logout"
 )
 
 func checks() []hostCheck {
@@ -60,11 +61,13 @@ func checks() []hostCheck {
 		{platformCheck, (*inspector).platform},
 		{rightsCheck, (*inspector).rights},
 		{managerCheck, eachServer((*inspector).manager)},
+		{logoutCheck, eachServer((*inspector).logout)},
 		{scheduleCheck, eachServer((*inspector).schedule)},
 		{configCheck, eachServer((*inspector).configuration)},
 		{openFilesCheck, eachServer((*inspector).openFiles)},
 		{idsCheck, eachServer((*inspector).ids)},
 		{directoriesCheck, eachServer((*inspector).directories)},
+		{storageCheck, eachServer((*inspector).storage)},
 		{"certificates", eachServer((*inspector).certificates)},
 		{"logins", (*inspector).logins},
 		{"git", (*inspector).secretsInGit},
@@ -346,7 +349,7 @@ func Machine(in plan.Inputs, m *gather.Machine, names ...string) []Finding {
 
 // Migrant makes those checks of a machine that hold while the old server has the ports and the files.
 func Migrant(in plan.Inputs, m *gather.Machine) []Finding {
-	return Machine(in, m, platformCheck, rightsCheck, managerCheck, scheduleCheck, configCheck, openFilesCheck, directoriesCheck, diskCheck, addressCheck)
+	return Machine(in, m, platformCheck, rightsCheck, managerCheck, scheduleCheck, configCheck, openFilesCheck, directoriesCheck, storageCheck, diskCheck, addressCheck)
 }
 
 // All makes the checks of an installation. A machine that cannot be checked has no findings, and makes the pass fail.
@@ -364,7 +367,7 @@ func All(in plan.Inputs) (all []Finding) {
 			own := *m
 			switch own.Servers = spec.OfZkctl(m.Servers); len(own.Servers) {
 			case 0: // Apache's servers need only the program and the purge
-				i.out = Machine(in, m, platformCheck, scheduleCheck)
+				i.out = Machine(in, m, platformCheck, scheduleCheck, storageCheck)
 			case len(m.Servers):
 				i.out = Machine(in, m)
 			default:

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -224,8 +225,10 @@ func (a Apache) Start(ctx context.Context) error {
 	case a.Server.Apache.Control != "":
 		err = a.control(ctx, "start")
 	default:
+		var logout hostfact.Logout
+		logout, err = a.Host.Logout(ctx)
 		v, script := a.startScript()
-		await.Argv, await.Stdin = append(await.Argv, a.Host.As(v, []string{"/bin/sh", "-s"})...), strings.NewReader(script)
+		await.Argv, await.Stdin = append(await.Argv, logout.Outlasting(a.Host.As(v, []string{"/bin/sh", "-s"}))...), strings.NewReader(script)
 	}
 	if err == nil {
 		_, err = a.Host.Conn.Run(ctx, await)

@@ -14,7 +14,14 @@ type Daemon struct{ Zkctl }
 
 // Start implements [Driver].
 func (d Daemon) Start(ctx context.Context) error {
-	return d.Failed("start", d.Command(ctx, "start", "--log-file", LogFile(d.Server)))
+	logout, err := d.Host.Logout(ctx)
+	if err != nil {
+		return err
+	}
+	start := d.command("start", "--log-file", LogFile(d.Server))
+	start.Argv = logout.Outlasting(start.Argv) // the server's account may be unable to leave the session
+	_, err = d.Host.Conn.Run(ctx, start)
+	return d.Failed("start", err)
 }
 
 // StartLimit implements [Driver]. It is --wait of `zkctl server start`.

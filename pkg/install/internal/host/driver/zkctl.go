@@ -169,9 +169,13 @@ func (z Zkctl) StartedEdited(ctx context.Context) (bool, error) {
 
 // Command runs a `zkctl server` command on the host as the server's account.
 func (z Zkctl) Command(ctx context.Context, verb string, args ...string) error {
-	argv := append([]string{z.Server.Paths.Binary, "server", verb, "--config", z.Server.ConfigFile()}, args...)
-	_, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}, Brief: verb == "stop"})
+	_, err := z.Host.Conn.Run(ctx, z.command(verb, args...))
 	return err
+}
+
+func (z Zkctl) command(verb string, args ...string) transport.Command {
+	argv := append([]string{z.Server.Paths.Binary, "server", verb, "--config", z.Server.ConfigFile()}, args...)
+	return transport.Command{Argv: z.Host.As(z.Server, argv), Dir: "/", Env: map[string]string{PartOfRun: "1"}, Brief: verb == "stop"}
 }
 
 // Failed converts the error of a `zkctl server` command on the host: it takes the reason and the advice from the
