@@ -1,13 +1,17 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
@@ -27,6 +31,16 @@ func (w *Way) ShutsOut(ctx context.Context, address string, all []*Way) bool {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	var failed, open atomic.Bool
+	try := func(host transport.Host, address string) {
+		conn, err := From{host}.Dial(ctx, address)
+		if err == nil {
+			open.Store(true)
+			cancel()
+			_ = conn.Close() // nothing was sent
+		} else if !noTunnel(err) && !errors.Is(err, transport.ErrConnectionLost) {
+			failed.Store(true)
+		}
+	}
 	var wg sync.WaitGroup
 	for _, o := range others[:min(len(others), witnesses)] {
 		for _, address := range addresses {
@@ -35,17 +49,23 @@ func (w *Way) ShutsOut(ctx context.Context, address string, all []*Way) bool {
 				if err != nil {
 					return
 				}
-				conn, err := From{host}.Dial(ctx, address)
-				if err == nil {
-					open.Store(true)
-					cancel()
-					_ = conn.Close() // nothing was sent
-				} else if !noTunnel(err) && !errors.Is(err, transport.ErrConnectionLost) {
-					failed.Store(true)
+				for _, address := range resolveOn(ctx, host, address) {
+					wg.Go(func() { try(host, address) })
 				}
 			})
 		}
 	}
 	wg.Wait()
 	return failed.Load() && !open.Load()
+}
+
+// resolveOn returns host:port with each address that a machine has for the host, or unchanged if it knows none. sshd would try
+// them one after another, and wait for minutes at one that is silent.
+func resolveOn(ctx context.Context, h transport.Host, address string) []string {
+	name, port, _ := net.SplitHostPort(address)
+	if net.ParseIP(name) != nil {
+		return []string{address}
+	}
+	res, _ := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", hostfact.Addresses + `addresses "$1"`, "sh", name}, Reads: true})
+	return lists.Map(strings.Fields(cmp.Or(string(res.Stdout), name)), func(ip string) string { return net.JoinHostPort(ip, port) })
 }

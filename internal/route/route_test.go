@@ -60,7 +60,15 @@ func (s *site) Connect(ctx context.Context, address string) (net.Conn, error) {
 	if strings.HasPrefix(address, "127.0.0.1:") {
 		return port(ctx, s.inside, "tunnel")
 	}
+	if !strings.HasPrefix(address, "192.0.2.1:") && s.between != 'l' { // the first address of each name is silent
+		return port(ctx, 'd', "peer")
+	}
 	return port(ctx, s.between, "peer")
+}
+
+// Run prints the addresses of a name.
+func (s *site) Run(context.Context, transport.Command) (transport.Result, error) {
+	return transport.Result{Stdout: []byte("2001:db8::1\n192.0.2.1\n")}, nil
 }
 
 // open returns a context in which the ports of the servers have these states.

@@ -391,7 +391,7 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return packed.String(), 0, err
 	case hostfact.PlaceScript:
 		return "/\tyes\t/\t90000000 80000000\t900000 800000\n", 0, nil
-	case setup.UsersScript, gather.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript:
+	case setup.UsersScript, gather.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
 	case driver.LimitScript: // its arguments are the command without the first word
 		return h.server(cmd.Argv[4:])
 	default:

@@ -158,20 +158,6 @@ func (m *Machine) HasAccount(v inventory.Server) (user, group bool) {
 	return slices.Contains(have, "user"), slices.Contains(have, "group")
 }
 
-// Knock connects from the machine to pairs of a host and a port, and returns the results by "host port": see [spec.Script].
-// It returns nil if the machine lacks the programs for that.
-func (m *Machine) Knock(pairs ...string) map[string]string {
-	results := make(map[string]string)
-	for line := range strings.Lines(m.Script(spec.Script, pairs...)) {
-		if f := strings.SplitN(strings.TrimSpace(line), " ", 3); len(f) == 3 {
-			results[f[0]+" "+f[1]] = f[2]
-		} else if f[0] == "unable" {
-			return nil
-		}
-	}
-	return results
-}
-
 // DataMove returns the move that the data of a server need, or nil.
 func (m *Machine) DataMove(v inventory.Server, h Server) *datamove.Move {
 	return AskFiles(m, "move "+v.Name, func(ctx context.Context, _ transport.Host, v inventory.Server) (*datamove.Move, error) {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
@@ -82,6 +83,8 @@ func (fl *Fleet) HasRemotePeer(v inventory.Server) bool {
 type HostAddresses struct {
 	names map[string][]netip.Addr // by host name, as a server on the machine resolves it; no entry if unknown
 	Own   []netip.Addr            // of its network interfaces; empty if unknown
+
+	unrouted []netip.Addr // those in names to which the machine has no route
 }
 
 // Of returns the address that a server on the machine uses for a host: the first IPv4 address, or the first address if
@@ -102,14 +105,17 @@ func (h HostAddresses) Has(a netip.Addr) bool {
 	return a.IsLoopback() || slices.Contains(h.Own, a.WithZone("")) || !slices.ContainsFunc(h.Own, sameKind)
 }
 
-// AddressScript prints the addresses of each name in its arguments, from /etc/hosts if the name is there and else from
-// the host's resolver, and the addresses of the host's own interfaces. That is the order in which a server resolves.
-const AddressScript = `for n; do (
-  a=$(awk -v n="$n" '{sub(/#.*/, ""); for (i = 2; i <= NF; i++) if (tolower($i) == tolower(n)) {print $1; next}}' /etc/hosts 2>/dev/null)
-  [ -n "$a" ] || { command -v getent >/dev/null || exit 0; a=$(getent ahosts "$n" | awk '{print $1}'); }
-  echo "name $n" $a
+// AddressScript prints the addresses of each name in its arguments, those of them without a route if there are several, and the
+// addresses of the host's own interfaces.
+const AddressScript = hostfact.Addresses + hostfact.Route + `for n; do (
+  all=$(addresses "$n") || exit 0
+  set -- $all
+  echo "name $n $*"
+  [ $# -lt 2 ] || for a; do [ "$(route_to "$a")" != none ] || echo "unrouted $a"; done
 ) & done; wait
-awk '/32 host LOCAL/ {print "own", last} {last = $2}' /proc/net/fib_trie 2>/dev/null | sort -u
+` + ownAddresses
+
+const ownAddresses = `awk '/32 host LOCAL/ {print "own", last} {last = $2}' /proc/net/fib_trie 2>/dev/null | sort -u
 awk '{print "own6", $1}' /proc/net/if_inet6 2>/dev/null; :`
 
 // ParseAddresses parses the output of [AddressScript].
@@ -130,6 +136,10 @@ func ParseAddresses(out string) HostAddresses {
 			if a, err := netip.ParseAddr(f[1]); err == nil {
 				known.Own = append(known.Own, a)
 			}
+		case f[0] == "unrouted":
+			if a, err := netip.ParseAddr(f[1]); err == nil {
+				known.unrouted = append(known.unrouted, a)
+			}
 		case f[0] == "own6":
 			if b, err := hex.DecodeString(f[1]); err == nil && len(b) == 16 {
 				known.Own = append(known.Own, netip.AddrFrom16([16]byte(b)))
@@ -149,7 +159,29 @@ func (fl *Fleet) ListensOnAll(v inventory.Server) bool {
 	}
 	known := m.Traits.Addresses
 	a, _ := known.Of(v.Address)
-	return a.IsValid() && (a.IsLoopback() || !known.Has(a))
+	return a.IsValid() && (a.IsLoopback() || !known.Has(a) || fl.NeedsOtherAddress(v, known))
+}
+
+// NeedsOtherAddress reports whether the other servers may need another address of a server than the one that it would listen at.
+// A resolver returns the addresses of one family in any order. And if the server's machine has no route to the preferred
+// address of a peer, the two use the other family.
+func (fl *Fleet) NeedsOtherAddress(v inventory.Server, known HostAddresses) bool {
+	a, _ := known.Of(v.Address)
+	others := lists.Filter(known.names[v.Address], func(o netip.Addr) bool { return o != a && !o.IsLoopback() })
+	unrouted := slices.ContainsFunc(fl.Servers, func(o inventory.Server) bool {
+		peer, _ := known.Of(o.Address)
+		return slices.Contains(known.unrouted, peer)
+	})
+	return slices.ContainsFunc(others, func(o netip.Addr) bool { return unrouted || o.Is4() == a.Is4() })
+}
+
+// listensAt returns the only address at which a server listens for the others. It is invalid if there is no such address, or if
+// that is unknown.
+func (fl *Fleet) listensAt(v inventory.Server) (a netip.Addr) {
+	if m := fl.MachineOf(v.Name); m != nil && m.Traits != nil && !v.IsApache() && !v.Config.Is(spec.ListenOnAllKey, "true") && !fl.ListensOnAll(v) {
+		a, _ = m.Traits.Addresses.Of(v.Address)
+	}
+	return a
 }
 
 // ResolveOld resolves the names of the old and the new members on a machine, and returns its own addresses.

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
@@ -78,13 +79,25 @@ func Until(ctx context.Context, interval time.Duration, is func() bool) error {
 	return nil
 }
 
-// Script tries to connect to each "host port" of its arguments, all in parallel. Both "open" and "refused" mean that the
-// host can be reached.
-const Script = `command -v bash >/dev/null && command -v timeout >/dev/null || { echo unable; exit 0; }
+// Script tries to connect to each "host port" of its arguments, at each address of the host as a server does, all in parallel.
+// It prints "host port result", the address, and the output of route_to for it, with tabs between the three.
+const Script = hostfact.Addresses + hostfact.Route + `export LC_ALL=C
+command -v timeout >/dev/null || { echo unable; exit 0; }
+if command -v bash >/dev/null; then
+  connect() { timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2"; }
+elif busybox nc --help 2>&1 | grep -q -e '-e PROG'; then
+  connect() { timeout 3 busybox nc "$1" "$2" -e true; } # some builds do not report a refusal
+else
+  echo unable; exit 0
+fi
+knock() {
+  out=$(connect "$3" "$2" 2>&1 </dev/null)
+  case "$? $out" in
+    "0 "*) r=open ;; 124*|143*) r="no answer within 3s" ;; "1 "|*[Rr]efused*) r=refused ;; *) r=${out##*: } ;;
+  esac
+  printf '%s %s %s\t%s\t%s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" "$3" "$([ "$r" = open ] || route_to "$3")"
+}
 while [ $# -gt 1 ]; do
-  ( out=$(timeout 3 bash -c 'exec 3<>"/dev/tcp/$0/$1"' "$1" "$2" 2>&1); s=$?
-    case "$s $out" in
-      "0 "*) r=open;; 124*) r="no answer within 3s";; *[Rr]"efused"*) r=refused;; *) r=${out##*: };;
-    esac; printf '%s %s %s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" ) &
+  ( all=$(addresses "$1"); for a in ${all:-"$1"}; do knock "$1" "$2" "$a" & done; wait ) &
   shift 2
 done; wait`

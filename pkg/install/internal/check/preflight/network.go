@@ -107,32 +107,47 @@ func (i *inspector) oneOfOurs(words []string) bool {
 	return words[0] == "grep" || words[0] == "/bin/sh" || slices.ContainsFunc(i.Hosts.Servers, func(v inventory.Server) bool { return driver.RunsServer(words, v.ConfigFile()) })
 }
 
-// reach checks that this machine can reach the quorum and election ports of other servers.
-func (i *inspector) reach(servers []inventory.Server) {
-	var pairs, names []string
-	for _, o := range servers {
-		if o.Machine() != i.m.Servers[0].Machine() && !i.Hosts.IsAway(o) {
-			pairs, names = append(pairs, o.Address, strconv.Itoa(o.Ports.Quorum), o.Address, strconv.Itoa(o.Ports.Election)), append(names, o.Name, o.Name)
-		}
-	}
-	if len(names) == 0 {
+// reach checks the paths from and to this machine.
+func (i *inspector) reach() {
+	if len(i.Hosts.Paths()) == 0 {
 		return
 	}
-	results, good := i.m.Knock(pairs...), 0
-	for n, name := range names {
-		host, port := pairs[2*n], pairs[2*n+1]
-		if result := results[host+" "+port]; result == "open" || result == "refused" { // refused: the host answers, but no server runs yet
-			good++
-		} else if result != "" {
-			i.find(i.m.Name, Fail, "open the ports in the firewall between the hosts, or fix the address in the inventory",
-				"port %s of %s (%s) is not reachable from here: %s", port, name, host, result)
+	found := i.Hosts.Reach()
+	for _, b := range found.Blocks {
+		if i.m.Name == i.reporter(b) {
+			i.out = append(i.out, blocked(b))
 		}
 	}
-	if results == nil {
-		i.find(i.m.Name, Warn, "check by hand that the quorum and election ports of the others are reachable", "not checked: this needs bash and timeout")
-	} else if good == len(names) {
+	switch why := found.Untried[i.m.Name]; {
+	case why != "":
+		i.find(i.m.Name, Warn, "check by hand that the quorum and election ports of the others are reachable", "not checked: %s", why)
+	case !slices.ContainsFunc(found.Blocks, func(b gather.Block) bool { return concerns(b, i.m.Servers[0]) }):
 		i.pass(i.m.Name, "the quorum and election ports of the others are reachable")
 	}
+}
+
+// reporter returns the name of the machine whose check reports a block: that of its server, or else one that cannot connect.
+// It is "" if the block concerns only machines without this check.
+func (i *inspector) reporter(b gather.Block) string {
+	checked := lists.Filter(i.Hosts.Machines, func(m *gather.Machine) bool { return len(spec.OfZkctl(m.Servers)) > 0 && concerns(b, m.Servers[0]) })
+	if m := cmp.Or(lists.First(checked, func(m *gather.Machine) bool { return m.Has(b.Paths[0].To) }), cmp.Or(checked...)); m != nil {
+		return m.Name
+	}
+	return ""
+}
+
+// concerns reports whether a block has a path from or to the machine of a server.
+func concerns(b gather.Block, v inventory.Server) bool {
+	return slices.ContainsFunc(b.Paths, func(p gather.Path) bool { return p.To.Machine() == v.Machine() || p.From.Has(v) })
+}
+
+// blocked returns the finding for a block. A client port may be meant to be open only for the applications.
+func blocked(b gather.Block) Finding {
+	f := Finding{Host: b.Paths[0].To.Name, Check: networkCheck, Outcome: Fail, Detail: b.Detail, Remedy: b.Remedy}
+	if b.Paths[0].Clients {
+		f.Outcome = Warn
+	}
+	return f
 }
 
 // address checks that each server listens at an address that the servers on other machines can reach, and that no name
@@ -167,6 +182,9 @@ func (i *inspector) ownAddress(v inventory.Server, known gather.HostAddresses) {
 	case !a.IsValid():
 		i.find(v.Name, Fail, "add a line with its network address to /etc/hosts on that host, or set config."+spec.ListenOnAllKey+": true",
 			"this host cannot resolve its own address %s, so the server could not listen there", v.Address)
+	case !set && !a.IsLoopback() && known.Has(a) && i.Hosts.NeedsOtherAddress(v, known):
+		i.find(v.Name, Warn, "to listen on one address only, use that as the address in the inventory",
+			"%s has several addresses, and the other servers may need any of them: the server listens on every address (%s=true)", v.Address, spec.ListenOnAllKey)
 	case !a.IsLoopback() && known.Has(a):
 		i.pass(v.Name, "the server listens on %s", a)
 	case set:
@@ -188,7 +206,7 @@ func (i *inspector) ids(v inventory.Server) {
 	}
 	c := i.State.Claims[at]
 	host, _, invalid := net.SplitHostPort(c.Address)
-	if port := strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)); !i.Fail(invalid) && i.m.Knock(host, port)[host+" "+port] == "open" {
+	if port := strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)); !i.Fail(invalid) && i.m.OpenPorts(host, port)[host+" "+port] {
 		i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS, which stops that server, or zkctl uninstall --only NAME; or give this server an id that was never used",
 			"id %d belongs to the server at %s, which still runs (%s)", v.ID, c.Address, c.Source)
 	} else if keeps {
@@ -223,7 +241,7 @@ func (i *inspector) former() {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(names)) {
-		if i.m.Knock(argv...)[key] == "open" {
+		if i.m.OpenPorts(argv...)[key] {
 			i.find(i.m.Name, Warn, "put the host back into the inventory, and remove it with zkctl remove NAME -i FILE, which stops the server too",
 				"%s is not in the inventory any more, and still runs", names[key])
 		}

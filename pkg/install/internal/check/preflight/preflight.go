@@ -77,7 +77,7 @@ func checks() []hostCheck {
 		{"ports", eachServer((*inspector).ports)},
 		{"other ZooKeeper", (*inspector).foreign},
 		{addressCheck, (*inspector).address},
-		{networkCheck, func(i *inspector) { i.reach(i.Hosts.Servers) }},
+		{networkCheck, (*inspector).reach},
 		{"membership", (*inspector).membership},
 		{"former servers", (*inspector).former},
 	}
@@ -393,9 +393,6 @@ func All(in plan.Inputs) (all []Finding) {
 // Joining is [All] for one server that takes the place and the id of a former one. The other machines must reach it.
 func Joining(in plan.Inputs, name string) []Finding {
 	own := lists.Filter(All(in), func(f Finding) bool { return f.Host == name && f.Check != idsCheck })
-	return append(own, lists.Flat(in.Hosts.Machines, func(m *gather.Machine) []Finding {
-		i := &inspector{Inputs: in, m: m, check: networkCheck}
-		i.reach(lists.Filter(in.Hosts.Servers, func(v inventory.Server) bool { return v.Name == name }))
-		return lists.Filter(i.out, func(f Finding) bool { return f.Outcome == Fail })
-	})...)
+	v := lists.First(in.Hosts.Servers, func(v inventory.Server) bool { return v.Name == name })
+	return lists.Add(own, lists.Map(lists.Filter(in.Hosts.Reach().Blocks, func(b gather.Block) bool { return concerns(b, v) }), blocked)...)
 }

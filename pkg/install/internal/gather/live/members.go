@@ -71,10 +71,10 @@ func (pr *Prober) openFromHosts(ctx context.Context, own *gather.Machine, v inve
 		pairs = append(pairs, v.Address, pairs[1]) // behind NAT, only the clients may reach the client address
 	}
 	connects := func(m *gather.Machine) bool {
-		var results map[string]string
-		err := m.Look(ctx, func(m *gather.Machine) { results = m.Knock(pairs...) })
+		var results map[string]bool
+		err := m.Look(ctx, func(m *gather.Machine) { results = m.OpenPorts(pairs...) })
 		unknown := results == nil && m == own // it lacks the programs to try
-		return err == nil && (unknown || slices.Contains(slices.Collect(maps.Values(results)), "open"))
+		return err == nil && (unknown || slices.Contains(slices.Collect(maps.Values(results)), true))
 	}
 	if route.NamesLoopback(v.ClientAddress) {
 		return connects(own)

@@ -3,6 +3,7 @@ package live
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,7 +104,7 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 		whole = "the chosen servers serve"
 	}
 	end, last := pr.Events.Begin(wait, spec.PhaseVerify, "", "wait until "+whole), ""
-	err := pr.Until(wait, func() bool {
+	closed, err := pr.untilServing(wait, pr.Hosts.Chosen, func() bool {
 		statuses := pr.Statuses(wait)
 		if wait.Err() != nil && ensemble.Members != nil {
 			return false // keep the last complete status
@@ -122,8 +123,10 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 		why := append(slices.Clone(ensemble.Reasons), pr.Complaints(ctx, ensemble)...)
 		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
 			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")"}
+		return ensemble, end(whole, errors.Join(closed, err))
 	}
-	return ensemble, end(whole, err)
+	pr.warnOfClientPorts(ctx)
+	return ensemble, end(whole, nil)
 }
 
 // Complaints implements [install.Session.Complaints].
@@ -156,7 +159,7 @@ func (pr *Prober) Statuses(ctx context.Context) []fourletter.Status {
 func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) error {
 	var status fourletter.Status
 	end, last := pr.Events.Begin(ctx, spec.PhaseStart, v.Name, "wait until "+v.Name+" serves"), ""
-	err := pr.Until(ctx, func() bool {
+	closed, err := pr.untilServing(ctx, func(o inventory.Server) bool { return o.Name == v.Name }, func() bool {
 		if now := pr.Status(ctx, v); ctx.Err() == nil { // keep the last complete status
 			status = now
 		}
@@ -164,7 +167,7 @@ func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) error {
 		return status.State == fourletter.Serving
 	})
 	if err != nil {
-		err = fmt.Errorf("it does not serve (%s): %w", status.State, err)
+		err = errors.Join(fmt.Errorf("it does not serve (%s): %w", status.State, err), closed)
 	}
 	return end("serves as "+status.Role, err)
 }

@@ -1,0 +1,125 @@
+package live
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
+)
+
+// watchEvery is the time between two looks at the ports. Most waits end before the first one.
+const watchEvery = 2 * time.Second
+
+// A portWatch tries the ports between the servers while a wait lasts.
+type portWatch struct {
+	*Prober
+	awaits func(inventory.Server) bool
+
+	last   time.Time
+	blocks []gather.Block // of the last look
+	cut    int            // looks in a row that found an awaited server cut off
+}
+
+// untilServing is [Prober.Until] for a wait for servers. It ends early if closed ports keep one of them out of the ensemble.
+// closed has the ports that were found closed if the wait fails, whether or not they are the reason.
+func (pr *Prober) untilServing(ctx context.Context, awaits func(inventory.Server) bool, is func() bool) (closed, err error) {
+	w := portWatch{Prober: pr, awaits: awaits, last: time.Now()}
+	err = pr.Until(ctx, func() bool { return is() || w.hopeless(ctx) })
+	if w.cut > 1 {
+		err = errors.New("the servers cannot connect to each other")
+	}
+	if err == nil {
+		return nil, nil
+	}
+	return errors.Join(lists.Map(w.blocks, func(b gather.Block) error { return &problem.Problem{Err: errors.New(b.Detail), Do: b.Remedy} })...), err
+}
+
+// hopeless looks at the ports if that is due. One look is not enough, because the network may fail for a moment.
+func (w *portWatch) hopeless(ctx context.Context) bool {
+	if time.Since(w.last) < watchEvery || len(w.Hosts.Servers) < 2 {
+		return false
+	}
+	statuses := w.Statuses(ctx)
+	var runs, seeks []inventory.Server
+	for i, v := range w.Hosts.Servers {
+		if statuses[i].State != fourletter.Unreachable {
+			runs = append(runs, v)
+		}
+		if statuses[i].State == fourletter.NotServing && w.awaits(v) {
+			seeks = append(seeks, v)
+		}
+	}
+	among := func(servers []inventory.Server, p gather.Path) (from, to bool) {
+		return slices.ContainsFunc(servers, p.From.Has), slices.Contains(spec.Names(servers), p.To.Name)
+	}
+	blocks := w.Hosts.TryPaths(ctx, lists.Filter(w.Hosts.Paths(), func(p gather.Path) bool {
+		fromRuns, toRuns := among(runs, p)
+		fromSeeks, toSeeks := among(seeks, p)
+		return !p.Clients && fromRuns && toRuns && (fromSeeks || toSeeks)
+	})).Blocks
+	if ctx.Err() != nil {
+		return false
+	}
+	w.last, w.blocks = time.Now(), blocks
+	leader := roll.Leader(w.Hosts.Servers, statuses)
+	if w.cut++; !slices.ContainsFunc(seeks, func(v inventory.Server) bool { return w.cutOff(v, leader) }) {
+		w.cut = 0
+	}
+	return w.cut > 1
+}
+
+// cutOff reports whether a server cannot follow the leader. If there is none, it reports whether it can neither follow nor
+// lead any other.
+func (w *portWatch) cutOff(v inventory.Server, leader string) bool {
+	return !slices.ContainsFunc(w.Hosts.Servers, func(o inventory.Server) bool {
+		if leader != "" {
+			return o.Name == leader && w.mayFollow(v, o)
+		}
+		return o.Name != v.Name && (w.mayFollow(v, o) || w.mayFollow(o, v))
+	})
+}
+
+// mayFollow reports whether the ports let one server follow another. The one with the higher id opens their connection for
+// the election.
+func (w *portWatch) mayFollow(v, leader inventory.Server) bool {
+	high, low := v, leader
+	if high.ID < low.ID {
+		high, low = low, high
+	}
+	return !w.isClosed(v, leader, leader.Ports.Quorum) && !w.isClosed(high, low, low.Ports.Election)
+}
+
+func (w *portWatch) isClosed(from, to inventory.Server, port int) bool {
+	return slices.ContainsFunc(w.blocks, func(b gather.Block) bool {
+		return slices.ContainsFunc(b.Paths, func(p gather.Path) bool { return p.From.Has(from) && p.To.Name == to.Name && p.Port == port })
+	})
+}
+
+// warnOfClientPorts warns of closed client ports of the servers that were down before the run, and that this machine reaches
+// only through SSH. Without other machines, only a firewall that is known by name is worth a warning.
+func (pr *Prober) warnOfClientPorts(ctx context.Context) {
+	started := lists.Filter(pr.Hosts.Servers, func(v inventory.Server) bool {
+		found, read := pr.State.Found[v.Name]
+		way, _ := pr.Way(v)
+		_, bind := spec.ClientBinding(v)
+		return read && !found.Runs && way.Tunneled() && !way.OnlySSH && bind == ""
+	})
+	paths := lists.Filter(pr.Hosts.Paths(), func(p gather.Path) bool { return p.Clients && slices.Contains(spec.Names(started), p.To.Name) })
+	blocks := pr.Hosts.TryPaths(ctx, paths).Blocks
+	for _, v := range lists.Filter(started, func(inventory.Server) bool { return len(paths) == 0 }) {
+		if b, ok := pr.Hosts.Firewalled(ctx, v); ok {
+			blocks = append(blocks, b)
+		}
+	}
+	for _, b := range blocks {
+		pr.Events.Note(spec.PhaseVerify, b.Paths[0].To.Name, "warning: "+b.Detail+"; if applications cannot connect either, "+b.Remedy)
+	}
+}
