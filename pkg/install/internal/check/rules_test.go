@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
@@ -42,6 +43,7 @@ type world struct {
 	report   readiness.Report // of the files of zk2
 	stale    []string         // servers that use an invalid certificate
 	stranded []string         // znodes that need the former logins
+	logout   hostfact.Logout  // of every host
 }
 
 // A row has the changes of the world, and a part of what the rule says about it. "" is a silent acceptance.
@@ -90,6 +92,12 @@ func dropsLogin(w *world) {
 }
 
 func strands(w *world) { w.stranded = []string{"/app"} }
+
+func killsAtLogout(w *world) {
+	w.logout = hostfact.ParseLogout("KillUserProcesses=b true\nName=ann\nuser=ann\nuid=1000\n")
+}
+
+func withUnit(w *world) { w.Hosts.All[1].Servers[0].Service.Manager = inventory.ManagerSystemd }
 
 func unmounted(w *world) {
 	w.Gate.Identity.Own = map[string][]gate.Installation{"zk2": {{Server: record.Server{Installed: true}, Unmounted: []record.Dir{{Path: "/data/zk", Mount: "/data"}}}}}
@@ -175,6 +183,14 @@ var tables = map[string][]row{
 		when("a rescue", "", unmounted, does(spec.RescueStep)),
 		when("a new disk", "", unmounted, func(w *world) { w.plan.Job.NewDisks = []string{"zk2"} }),
 		when("with --start-empty", "", unmounted, func(w *world) { w.Opts.StartEmpty = true }),
+	},
+	"logout": {
+		when("processes stay", ""),
+		when("they are killed", "loginctl enable-linger ann", killsAtLogout),
+		when("nothing starts", "", killsAtLogout, noRestart),
+		when("a restore starts them later", "enable-linger", killsAtLogout, noRestart, asks(safety.Restore)),
+		when("the server has a unit", "", killsAtLogout, withUnit),
+		when("Apache's has none", "enable-linger", killsAtLogout, withUnit, func(w *world) { w.plan.Migration = &plan.Migrants{} }),
 	},
 	"history": {
 		when("a restart", ""),
@@ -314,6 +330,7 @@ func (w *world) giveFacts() {
 		report, _ := json.Marshal(map[string]readiness.Report{"zk2": w.report}[v.Name])
 		argv := m.As(v, []string{v.Paths.Binary, "server", "check", "-o", "json", "--config", v.ConfigFile()})
 		gather.Ask(m, fmt.Sprintf("%q %q", argv, ""), known(transport.Result{Stdout: report}))
+		gather.Ask(m, "logout", known(w.logout))
 		gather.AskFleet(w.Hosts, "clients "+v.Name, known(2))
 		gather.AskFleet(w.Hosts, "invalid certificate "+v.Name, known(slices.Contains(w.stale, v.Name)))
 		gather.AskFiles(m, "ensembles", func(context.Context, transport.Host, string) ([]record.Ensemble, error) {
