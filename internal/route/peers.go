@@ -66,6 +66,6 @@ func resolveOn(ctx context.Context, h transport.Host, address string) []string {
 	if net.ParseIP(name) != nil {
 		return []string{address}
 	}
-	res, _ := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", hostfact.Addresses + `addresses "$1"`, "sh", name}, Reads: true})
+	res, _ := h.Run(ctx, transport.Command{Argv: transport.Script("resolve "+name, hostfact.Addresses+`addresses "$1"`, name), Reads: true})
 	return lists.Map(strings.Fields(cmp.Or(string(res.Stdout), name)), func(ip string) string { return net.JoinHostPort(ip, port) })
 }

@@ -57,7 +57,7 @@ func ReadHost(ctx context.Context, h transport.Host, found *doctor.Host) Host {
 		files = append(append(files, login), keytabs...)
 	}
 	files = slices.Compact(slices.Sorted(slices.Values(files)))
-	res, err := h.Run(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", readableScript, "sh", proc + "/cwd"}, files...), Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: append(transport.Script("look for readable secrets", readableScript, proc+"/cwd"), files...), Reads: true})
 	if err != nil {
 		return Host{Err: err}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -225,7 +226,7 @@ func (f *Facts) CountVoters() {
 func (f Facts) Notes() []string {
 	notes := []string{}
 	if f.Gate.Err != nil {
-		notes = append(notes, fmt.Sprintf("the inventory was not compared with the one on the hosts: %v", f.Gate.Err))
+		notes = append(notes, fmt.Sprintf("the inventory was not compared with the one on the hosts: %s", problem.Message(f.Gate.Err)))
 	}
 	for _, s := range f.Servers {
 		if s.Inside {
@@ -235,7 +236,7 @@ func (f Facts) Notes() []string {
 		switch {
 		case s.Host == nil || s.Status.State == fourletter.Unreachable && s.Host.Err != nil:
 		case s.Host.Err != nil:
-			notes = append(notes, fmt.Sprintf("the host of %s was not examined: %v", s.Name, s.Host.Err))
+			notes = append(notes, fmt.Sprintf("the host of %s was not examined: %s", s.Name, problem.Without(s.Name, s.Host.Err)))
 		case s.Host.Denied != "":
 			notes = append(notes, fmt.Sprintf("%s was not examined, because it cannot be read: use sudo", s.Host.Denied))
 		}

@@ -392,8 +392,8 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 	case hostfact.PlaceScript:
 		return "/\tyes\t/\t90000000 80000000\t900000 800000\n", 0, nil
 	case setup.UsersScript, gather.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
-	case driver.LimitScript: // its arguments are the command without the first word
-		return h.server(cmd.Argv[4:])
+	case driver.LimitScript: // its arguments are the limit and the command
+		return h.server(cmd.Argv[5:])
 	default:
 		return "", 0, h.unexpected(script)
 	}

@@ -117,7 +117,7 @@ func ReadLog(ctx context.Context, host transport.Host, name string, src LogSourc
 	if !from.IsZero() {
 		epoch = strconv.FormatInt(from.Add(-time.Hour).Unix(), 10)
 	}
-	argv := append([]string{"/bin/sh", "-c", logScript, "sh", path.Dir(src.File), epoch, strconv.Itoa(lines)}, src.Patterns()...)
+	argv := append(transport.Script("read the log", logScript, path.Dir(src.File), epoch, strconv.Itoa(lines)), src.Patterns()...)
 	res, err := host.Run(ctx, transport.Command{Argv: argv, Reads: true})
 	if err != nil {
 		return LogPart{}, &problem.Problem{Op: "read " + src.File + " on", On: name, Err: driver.LastWords(err), Do: readable(err)}
@@ -212,7 +212,7 @@ func (l *LogTail) Next(ctx context.Context, host transport.Host, name string) ([
 	case l.file == "":
 		return nil, nil
 	}
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", tailScript, "sh", l.file, l.inode, strconv.FormatInt(l.offset, 10)}})
+	res, err := host.Run(ctx, transport.Command{Argv: transport.Script("follow the log", tailScript, l.file, l.inode, strconv.FormatInt(l.offset, 10))})
 	if err != nil {
 		return nil, &problem.Problem{Op: "follow " + l.file + " on", On: name, Err: driver.LastWords(err)}
 	}
@@ -248,7 +248,7 @@ const journalScript = hostfact.Journal + `journal "$@"`
 // short-iso, which has whole seconds.
 func journal(ctx context.Context, host transport.Host, reads bool, args ...string) ([]byte, error) {
 	run := func(format string) (transport.Result, error) {
-		return host.Run(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", journalScript, "sh", "-o", format}, args...), Reads: reads})
+		return host.Run(ctx, transport.Command{Argv: append(transport.Script("read the journal", journalScript, "-o", format), args...), Reads: reads})
 	}
 	res, err := run("short-unix")
 	if exit, ok := errors.AsType[*transport.ExitError](err); !ok || !bytes.Contains(exit.Stderr, []byte("short-unix")) {

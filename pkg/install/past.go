@@ -188,7 +188,7 @@ func (from *sender) loggedClients(ctx context.Context) map[int64]SessionClient {
 	if v.IsApache() && v.Apache.Log != "" {
 		files[1] = path.Join(path.Dir(v.Apache.Log), "zookeeper_audit.log")
 	}
-	res, _ := from.Machine.Host.Run(ctx, transport.Command{Argv: gather.Shell(sessionLines, files...), Dir: "/", Reads: true}) // without output nobody is found
+	res, _ := from.Machine.Host.Run(ctx, transport.Command{Argv: transport.Script("look for sessions in the log", sessionLines, files...), Dir: "/", Reads: true}) // without output nobody is found
 	return parseClients(string(res.Stdout))
 }
 

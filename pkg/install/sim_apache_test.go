@@ -38,7 +38,7 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 		h.java = false
 	case script("mark=$1"):
 		out = h.inspect(argv[4], argv[5:])
-	case argv[0] == "/bin/sh" && len(argv) == 3: // no unit depends on it
+	case argv[0] == "/bin/sh" && len(argv) == 4: // no unit depends on it
 	case slices.Contains(argv, gather.AddressScript):
 	case script("$1 is gone"):
 		if err := h.Rename(h.t.Context(), argv[4], argv[5]); err != nil {

@@ -71,7 +71,7 @@ func (b *Bundle) Host(ctx context.Context, h transport.Host, p Place) error {
 	if p.Log != "" {
 		logs = path.Dir(p.Log)
 	}
-	argv := append([]string{"/bin/sh", "-c", hostfact.Disk + hostfact.Setting + hostScript, "sh", p.Config, p.Unit, p.Binary, strconv.Itoa(p.PID), logs}, p.DataDirs...)
+	argv := append(transport.Script("inspect the host", hostfact.Disk+hostfact.Setting+hostScript, p.Config, p.Unit, p.Binary, strconv.Itoa(p.PID), logs), p.DataDirs...)
 	res, err := h.Run(ctx, transport.Command{Argv: argv})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -143,11 +143,11 @@ func (b *Bundle) Logs(ctx context.Context, h transport.Host, p Place, since time
 	epoch, limit := strconv.FormatInt(since.Unix(), 10), strconv.FormatInt(most, 10)
 	var errs []error
 	if p.Log != "" {
-		argv := append([]string{"/bin/sh", "-c", logsScript, "sh", path.Dir(p.Log), epoch, limit}, p.Patterns...)
+		argv := append(transport.Script("read the log", logsScript, path.Dir(p.Log), epoch, limit), p.Patterns...)
 		errs = append(errs, b.stream(ctx, h, p.Folder+logName, "log of the server, with rotated files", argv))
 	}
 	if p.Unit != "" {
-		errs = append(errs, b.stream(ctx, h, p.Folder+"/journal.txt", "journal of the unit", []string{"/bin/sh", "-c", journalScript, "sh", p.Unit + ".service", epoch, limit}))
+		errs = append(errs, b.stream(ctx, h, p.Folder+"/journal.txt", "journal of the unit", transport.Script("read the journal", journalScript, p.Unit+".service", epoch, limit)))
 	}
 	return errors.Join(errs...)
 }

@@ -92,7 +92,7 @@ func Host(ctx context.Context, h transport.Host, p Place) *doctor.Host {
 			}
 		}
 	}
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readers + script, "sh", p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob(), p.backupDir()}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: transport.Script("inspect the host", readers+script, p.Config, p.Log, p.Unit, p.Binary, p.port(), p.purge, p.backupJob(), p.backupDir()), Reads: true})
 	var exit *transport.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		return Unread(err)

@@ -16,7 +16,7 @@ type Problem struct {
 	Do  string // advice, as one sentence without a full stop; may be empty
 }
 
-// Error returns one line, "op host: cause". It leaves out Do, which is shown below that line.
+// Error returns one line, "op host: cause", which names the host once. It leaves out Do, which is shown below that line.
 func (p *Problem) Error() string {
 	text := p.Op + p.On
 	if p.Op != "" && p.On != "" {
@@ -28,7 +28,7 @@ func (p *Problem) Error() string {
 	case text == "":
 		return p.Err.Error()
 	}
-	return text + ": " + p.Err.Error()
+	return text + ": " + Without(p.On, p.Err)
 }
 
 // Unwrap returns the cause.
@@ -45,14 +45,7 @@ func Remedies(err error) []string {
 	if e, ok := err.(interface{ Remedy() string }); ok && e.Remedy() != "" {
 		list = append(list, e.Remedy())
 	}
-	var wrapped []error
-	switch e := err.(type) {
-	case interface{ Unwrap() []error }:
-		wrapped = e.Unwrap()
-	case interface{ Unwrap() error }:
-		wrapped = []error{e.Unwrap()}
-	}
-	for _, w := range wrapped {
+	for _, w := range wrappedBy(err) {
 		for _, do := range Remedies(w) {
 			if !slices.Contains(list, do) {
 				list = append(list, do)
@@ -64,3 +57,13 @@ func Remedies(err error) []string {
 
 // Remedy returns the first of [Remedies], or "".
 func Remedy(err error) string { return cmp.Or(Remedies(err)...) }
+
+func wrappedBy(err error) []error {
+	switch e := err.(type) {
+	case interface{ Unwrap() []error }:
+		return e.Unwrap()
+	case interface{ Unwrap() error }:
+		return []error{e.Unwrap()}
+	}
+	return nil
+}

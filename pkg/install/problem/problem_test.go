@@ -48,3 +48,21 @@ func TestRemedies(t *testing.T) {
 		t.Errorf("Remedies = %s", got)
 	}
 }
+
+func TestMessage(t *testing.T) {
+	lost := &problem.Outage{What: "connection lost"}
+	on := func(op, host string, err error) error { return &problem.Problem{Op: op + " on", On: host, Err: err} }
+	err := fmt.Errorf("nothing was changed:\n%w", errors.Join(
+		on("check the ports", "zk1", on("list them", "zk1", lost)),
+		errors.Join(on("read a", "zk2", fs.ErrPermission), on("read b", "zk2", fs.ErrPermission), on("read a", "zk2", fs.ErrPermission)),
+		on("read the data", "other server", on("read c", "zk1", lost)),
+		on("read c", "zk3", lost)))
+	const want = `nothing was changed:
+check the ports on zk1: list them: connection lost
+read a on zk2: permission denied
+read b on zk2: permission denied
+read c on zk3: connection lost`
+	if got := problem.Message(err); got != want {
+		t.Errorf("Message =\n%s", got)
+	}
+}

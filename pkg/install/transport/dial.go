@@ -98,7 +98,8 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (Host, error) {
 	conn.again = func(ctx context.Context) (*connection, error) { return d.connect(ctx, hops) }
 	name := hops[len(hops)-1].on
 	e := &engine{host: name, starter: conn, keeper: newKeeper(conn.crowded)}
-	return &machine{name: name, engine: e, store: &shellStore{engine: e, upload: conn.upload}, ask: d.opts.Prompter, close: conn.Close, dial: conn.forward}, nil
+	return &machine{name: name, engine: e, store: &shellStore{engine: e, upload: conn.upload, log: d.opts.Logger}, log: d.opts.Logger,
+		ask: d.opts.Prompter, close: conn.Close, dial: conn.forward}, nil
 }
 
 // connect connects through the hops. The connections to all but the last are shared.

@@ -136,6 +136,9 @@ func (e *engine) exitError(cmd Command, res Result, signal string) error {
 }
 
 func (e *engine) problem(cmd Command, err error, do string) error {
+	if errors.Is(err, ErrConnectionLost) {
+		do = "" // it has its own
+	}
 	return &problem.Problem{Op: cmd.name() + " on", On: e.host, Err: err, Do: do}
 }
 
@@ -192,10 +195,7 @@ var isVariable = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString
 
 // name returns the command's name for messages.
 func (c Command) name() string {
-	if c.op != "" {
-		return c.op
-	}
-	return shorten(strings.Join(c.Argv, " "), 80)
+	return cmp.Or(c.op, Step(c.Argv))
 }
 
 // shell returns a command that runs a script. args are its $1, $2 and so on.

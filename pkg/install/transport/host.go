@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // A Host is a machine on which commands run as one user. Paths are absolute. Errors name the host
@@ -82,7 +84,7 @@ type Host interface {
 // Errors for [errors.Is].
 var (
 	// ErrConnectionLost means that the connection was closed, or that the host does not answer any more.
-	ErrConnectionLost = errors.New("connection lost")
+	ErrConnectionLost error = &problem.Outage{What: "connection lost", Do: "check that the host is up and reachable, and " + runAgain}
 	// ErrSudoMissing means that sudo is not installed on the host.
 	ErrSudoMissing = errors.New("sudo is not installed")
 	// ErrSudoDenied means that sudoers does not allow the user to run commands as root.
@@ -119,7 +121,7 @@ type Command struct {
 	// empty then. If Stdout fails, the command is stopped. nil: the output is in Result.Stdout.
 	Stdout io.Writer
 
-	op string // name for messages; empty for the first words of Argv
+	op string // name for messages; empty for the [Step] of Argv
 }
 
 // A Result is the output and exit status of a command.
@@ -132,7 +134,7 @@ type Result struct {
 // the complete output.
 type ExitError struct {
 	Host           string
-	Command        string // program and arguments, shortened
+	Command        string // the command's [Step]
 	Code           int    // 1 to 255; -1 if a signal ended the command
 	Signal         string // such as "KILL"; empty if the command exited
 	Stdout, Stderr []byte
@@ -146,7 +148,7 @@ func (e *ExitError) Error() string {
 	}
 	msg := e.Host + ": " + e.Command + ": " + how
 	if last := lastLine(e.Stderr); last != "" {
-		msg += ": " + last
+		msg += ": " + strings.TrimPrefix(last, e.Command+": ") // a shell's own messages start with $0
 	}
 	return msg
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net"
 	"path"
 	"slices"
@@ -23,7 +24,8 @@ type machine struct {
 	name   string
 	engine *engine
 	store  store
-	ask    Prompter // for sudo; may be nil
+	ask    Prompter     // for sudo; may be nil
+	log    *slog.Logger // may be nil
 	close  func() error
 	dial   func(ctx context.Context, addr string) (net.Conn, error) // connects from the host
 
@@ -40,7 +42,9 @@ func (m *machine) Name() string { return m.name }
 func (m *machine) Close() error { return m.close() }
 
 func (m *machine) Run(ctx context.Context, cmd Command) (Result, error) {
-	return m.engine.run(ctx, cmd)
+	res, err := m.engine.run(ctx, cmd)
+	logFailure(ctx, m.log, m.name, cmd, err)
+	return res, err
 }
 
 func (m *machine) Root(ctx context.Context) (Host, error) {
@@ -73,7 +77,7 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 	} else {
 		e = &engine{host: m.name, starter: kept}
 	}
-	r := &machine{name: m.name, engine: e, store: &shellStore{engine: e}, close: m.close, dial: m.dial}
+	r := &machine{name: m.name, engine: e, store: &shellStore{engine: e, log: m.log}, log: m.log, close: m.close, dial: m.dial}
 	r.root, m.root = r, r
 	return r, nil
 }

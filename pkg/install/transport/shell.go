@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"path"
 	"strconv"
 	"strings"
@@ -51,6 +52,7 @@ type newFile struct {
 // and output.
 type shellStore struct {
 	engine *engine
+	log    *slog.Logger                               // may be nil
 	upload func(ctx context.Context, f newFile) error // writes f.temp faster than the script; if it is nil or returns errNoUpload, the script does it
 }
 
@@ -70,7 +72,10 @@ func (s *shellStore) run(ctx context.Context, op, path string, cmd Command) ([]b
 	res, err := s.engine.run(ctx, cmd)
 	var exit *ExitError
 	if errors.As(err, &exit) {
-		return nil, &fs.PathError{Op: op, Path: path, Err: errnoOf(exit)}
+		res, err = Result{}, &fs.PathError{Op: op, Path: path, Err: errnoOf(exit)}
+	}
+	if !errors.Is(err, fs.ErrNotExist) { // that is an answer
+		logFailure(ctx, s.log, s.engine.host, cmd, err)
 	}
 	return res.Stdout, err
 }

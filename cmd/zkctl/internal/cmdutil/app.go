@@ -99,7 +99,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 
 // PrintError prints an error and the remedies for the problems in it.
 func PrintError(w io.Writer, err error) {
-	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(limit.Cut(err.Error()), "\n", "\n  "))
+	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(limit.Cut(problem.Message(err)), "\n", "\n  "))
 	for _, do := range problem.Remedies(err) {
 		fmt.Fprintf(w, "  try: %s\n", do)
 	}

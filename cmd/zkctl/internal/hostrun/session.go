@@ -54,7 +54,7 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 	s.Console.Explain(err)
 	var status cmdutil.ExitError
 	if err != nil && !errors.As(err, &status) {
-		common.Error = err.Error()
+		common.Error = problem.Message(err)
 		s.Console.Say("log of this run: %s\n", s.logPath)
 	}
 	if o.Output != ui.OutputTable {

@@ -224,7 +224,7 @@ func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name spec.Step, 
 const SweepScript = `for f; do rm -f "${f%/*}/.${f##*/}` + transport.TemporaryTag + `"*; done`
 
 func sweep(ctx context.Context, m *gather.Machine, files []string) error {
-	return m.Run(ctx, gather.Shell(SweepScript, files...)...)
+	return m.Run(ctx, transport.Script("remove temporary files", SweepScript, files...)...)
 }
 
 // A HostResult is an [install.HostResult] while it is filled in.
@@ -320,8 +320,11 @@ func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) 
 		for _, v := range page.Servers() {
 			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryEnd, Error: failed(m)})
 		}
-		if err := page.Write(ctx, true); err != nil {
-			h.events.Note(spec.PhaseApply, m.Name, "warning: the changes could not be recorded in "+changelog.File(m.Servers[0])+": "+err.Error())
+		warning := "warning: the changes could not be recorded in " + changelog.File(m.Servers[0])
+		if err := page.Write(ctx, true); errors.Is(err, transport.ErrConnectionLost) {
+			h.events.Note(spec.PhaseApply, m.Name, warning+" without a connection")
+		} else if err != nil {
+			h.events.Note(spec.PhaseApply, m.Name, warning+": "+problem.Without(m.Name, err))
 		}
 		return nil
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // refusalScript prints the last line in the log $1 about a client whose login or certificate was refused. The whitelist may hide
@@ -48,7 +49,7 @@ func (e *Execution) refusals(ctx context.Context) (map[string]string, error) {
 	lines := make(map[string]string)
 	for _, m := range e.Hosts.Machines {
 		for _, v := range m.Servers {
-			line, err := m.On().Output(ctx, "/bin/sh", "-c", refusalScript, "sh", driver.LogFile(v))
+			line, err := m.On().Output(ctx, transport.Script("look for refused clients in the log", refusalScript, driver.LogFile(v))...)
 			if err != nil {
 				return nil, err
 			}

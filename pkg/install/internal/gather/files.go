@@ -56,16 +56,6 @@ func (m *Machine) Output(argv ...string) string {
 	return Ask(m, fmt.Sprintf("%q", argv), func(ctx context.Context) (string, error) { return m.On().Output(ctx, argv...) })
 }
 
-// Script is [Machine.Output] for a script of the shell.
-func (m *Machine) Script(text string, args ...string) string {
-	return m.Output(Shell(text, args...)...)
-}
-
-// Shell returns the command that runs a script.
-func Shell(text string, args ...string) []string {
-	return append([]string{"/bin/sh", "-c", text, "sh"}, args...)
-}
-
 // ResultAs returns the result of a command that changes nothing, and runs as the account of a server.
 func (m *Machine) ResultAs(v inventory.Server, input []byte, argv ...string) transport.Result {
 	argv = m.As(v, argv)
@@ -146,7 +136,7 @@ func (m *Machine) Ensembles() []record.Ensemble {
 
 // PlaceOf finds the file system of a path.
 func (m *Machine) PlaceOf(dir string) hostfact.Place {
-	return hostfact.ParsePlace(m.Script(hostfact.PlaceScript, dir))
+	return hostfact.ParsePlace(m.Output(transport.Script("inspect a directory", hostfact.PlaceScript, dir)...))
 }
 
 // Logout is [driver.Host.Logout] as a fact.
@@ -154,7 +144,7 @@ func (m *Machine) Logout() hostfact.Logout { return Ask(m, "logout", m.On().Logo
 
 // HasAccount reports whether the user and the group of a server exist.
 func (m *Machine) HasAccount(v inventory.Server) (user, group bool) {
-	have := strings.Fields(m.Script(AccountScript, v.Service.User, v.Service.Group))
+	have := strings.Fields(m.Output(transport.Script("look up the account", AccountScript, v.Service.User, v.Service.Group)...))
 	return slices.Contains(have, "user"), slices.Contains(have, "group")
 }
 

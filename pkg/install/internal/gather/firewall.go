@@ -139,7 +139,7 @@ func (m *Machine) readFirewall(ctx context.Context) firewall {
 	if m == nil {
 		return firewall{}
 	}
-	out, _ := m.now(ctx, FirewallScript) // the advice is less exact then
+	out, _ := m.now(ctx, "look for a firewall", FirewallScript) // the advice is less exact then
 	return parseFirewall(out)
 }
 

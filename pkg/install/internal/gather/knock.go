@@ -5,7 +5,10 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
+
+const knockStep = "try the ports of other hosts"
 
 // The results of a knock that reached a machine.
 const (
@@ -41,7 +44,7 @@ func parseKnocks(out string) (all []knock, able bool) {
 // OpenPorts connects from the machine to pairs of a host and a port, and reports by "host port" whether one of the host's
 // addresses accepts the connection. It returns nil if the machine lacks the programs for that.
 func (m *Machine) OpenPorts(pairs ...string) map[string]bool {
-	knocks, able := parseKnocks(m.Script(spec.Script, pairs...))
+	knocks, able := parseKnocks(m.Output(transport.Script(knockStep, spec.Script, pairs...)...))
 	if !able {
 		return nil
 	}

@@ -61,7 +61,7 @@ func (fl *Fleet) ReadTraits() {
 		if remote {
 			names = hostNames(lists.Map(fl.Servers, serverid.Member))
 		}
-		if out := m.Script(SystemScript+AddressScript, names...); m.Sure() {
+		if out := m.Output(transport.Script("read the system and its addresses", SystemScript+AddressScript, names...)...); m.Sure() {
 			m.Traits = parseTraits(out)
 		}
 	}
@@ -192,7 +192,7 @@ func (m *Machine) ResolveOld(servers []inventory.Server, h compare.Host) (map[st
 	}
 	names := hostNames(members)
 	slices.Sort(names) // each pass must ask the same question
-	known := ParseAddresses(m.Script(AddressScript, names...))
+	known := ParseAddresses(m.Output(transport.Script("resolve the names", AddressScript, names...)...))
 	return known.names, known.Own
 }
 
@@ -219,7 +219,7 @@ func (m *Machine) Listeners(ports []int) []Listener {
 
 func listenersCommand(ports []int) []string {
 	patterns := lists.Map(ports, func(p int) string { return fmt.Sprintf("%04X", p) })
-	return Shell(Listening, strings.Join(patterns, "|"))
+	return transport.Script("list the open ports", Listening, strings.Join(patterns, "|"))
 }
 
 // Listening prints the kernel's table of listening sockets, and the processes that hold those on the ports given in hex

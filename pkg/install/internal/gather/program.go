@@ -34,7 +34,7 @@ case $head in 7f454c46*) [ -z "$2" ] || [ "$(echo "$head" | cut -c9-12,37-40)" =
 func (m *Machine) Version(ctx context.Context, file string) (program.Info, error) {
 	ctx, cancel := context.WithTimeout(ctx, spec.VersionPatience)
 	defer cancel()
-	res, err := m.Host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", VersionScript, "sh", file, spec.Headers[m.Facts.Arch]}, Reads: true})
+	res, err := m.Host.Run(ctx, transport.Command{Argv: transport.Script("read the version of zkctl", VersionScript, file, spec.Headers[m.Facts.Arch]), Reads: true})
 	var exit *transport.ExitError
 	if errors.As(err, &exit) { // the command in its message is the script
 		lines := strings.Split(strings.TrimSpace(string(exit.Stderr)), "\n")
@@ -148,6 +148,6 @@ func (m *Machine) NeedsLabel(binary string) bool {
 
 // Labelled reports whether systemd may start programs with the SELinux type of a file or directory.
 func (m *Machine) Labelled(path string) bool {
-	has := strings.TrimSpace(m.Script(TypeScript, path))
+	has := strings.TrimSpace(m.Output(transport.Script("read the label for SELinux", TypeScript, path)...))
 	return has == ProgramType || strings.HasSuffix(has, "_exec_t")
 }

@@ -95,7 +95,7 @@ func knockAll(ctx context.Context, paths []Path) (knocks map[*Machine][]knock, u
 	errs := make([]error, len(machines))
 	outs := parallel.Map(machines, func(i int, m *Machine) (out string) {
 		own := lists.Filter(paths, func(p Path) bool { return p.From == m })
-		out, errs[i] = m.now(ctx, spec.Script, lists.Flat(own, func(p Path) []string { return strings.Fields(p.endpoint()) })...)
+		out, errs[i] = m.now(ctx, knockStep, spec.Script, lists.Flat(own, func(p Path) []string { return strings.Fields(p.endpoint()) })...)
 		return out
 	})
 	knocks, untried = make(map[*Machine][]knock), make(map[string]string)
@@ -111,8 +111,8 @@ func knockAll(ctx context.Context, paths []Path) (knocks map[*Machine][]knock, u
 }
 
 // now runs a script that changes nothing. Its output never comes from an earlier run: see [transport.Recall].
-func (m *Machine) now(ctx context.Context, script string, args ...string) (string, error) {
-	res, err := m.Host.Run(ctx, transport.Command{Argv: Shell(script, args...), Dir: "/", Reads: true})
+func (m *Machine) now(ctx context.Context, step, script string, args ...string) (string, error) {
+	res, err := m.Host.Run(ctx, transport.Command{Argv: transport.Script(step, script, args...), Dir: "/", Reads: true})
 	return string(res.Stdout), err
 }
 
@@ -222,7 +222,7 @@ func (m *Machine) readTCP(ctx context.Context) tcpState {
 	if m == nil {
 		return tcpState{}
 	}
-	out, _ := m.now(ctx, TCPScript) // nothing is proved then
+	out, _ := m.now(ctx, "read the counters of TCP", TCPScript) // nothing is proved then
 	first, _, _ := strings.Cut(out, "\n")
 	resets, err := strconv.Atoi(strings.TrimPrefix(first, "resets "))
 	return tcpState{resets: resets, counts: err == nil, listeners: ParseListening(out), own: ParseAddresses(out).Own}

@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -143,7 +144,7 @@ type FoundStore struct {
 // ReadStore checks a key store in PEM on the host, and reads its certificates. trust may be "".
 func (m *Machine) ReadStore(v inventory.Server, keys, trust string) FoundStore {
 	found := FoundStore{Store: readiness.Store{File: keys}}
-	out := m.Script(StoreScript, v.Paths.Binary, keys, trust, spec.LocalEndpoint(v))
+	out := m.Output(transport.Script("read the stores for TLS", StoreScript, v.Paths.Binary, keys, trust, spec.LocalEndpoint(v))...)
 	first, rest, _ := strings.Cut(out, "\n")
 	seconds, invalid := strconv.ParseInt(first, 10, 64)
 	if invalid != nil {

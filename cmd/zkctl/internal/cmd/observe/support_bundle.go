@@ -191,7 +191,11 @@ func (o *supportOptions) collect(ctx context.Context, chosen target.Selection, s
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}
-			for _, v := range servers {
+			each, _ := err.(interface{ Unwrap() []error }) // no host was reached
+			for i, v := range servers {
+				if each != nil && len(each.Unwrap()) == len(servers) {
+					err = each.Unwrap()[i]
+				}
 				o.lack(v.Name, "files of the host", err)
 			}
 		} else {

@@ -160,7 +160,7 @@ func (p *planner) dependencies(ctx context.Context, shared map[string][]string) 
 	for _, lines := range shared {
 		words = append(words, lines...)
 	}
-	res, err := p.host.Conn.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", findScript}, Stdin: strings.NewReader(strings.Join(words, "\n")), Reads: true})
+	res, err := p.host.Conn.Run(ctx, transport.Command{Argv: transport.Script("look for dependent units", findScript), Stdin: strings.NewReader(strings.Join(words, "\n")), Reads: true})
 	if err != nil {
 		return err
 	}

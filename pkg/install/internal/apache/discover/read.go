@@ -52,7 +52,7 @@ type Reader struct {
 // Read reads what the host has of the installation. It does not resolve names.
 func (r Reader) Read(ctx context.Context) (h compare.Host, err error) {
 	v := r.Server
-	out, err := r.Host.Output(ctx, append([]string{"/bin/sh", "-c", SearchScript + nearScript, "sh"}, datadir.Of(v)...)...)
+	out, err := r.Host.Output(ctx, transport.Script("look for earlier installations", SearchScript+nearScript, datadir.Of(v)...)...)
 	if err != nil {
 		return h, err
 	}
@@ -188,7 +188,7 @@ func (r Reader) readOldDir(ctx context.Context, v inventory.Server, d *compare.D
 	if err := cmp.Or(errEntries, errFiles, errOrigin, errID, errMark); err != nil || !members || !d.Snapshots || d.Elected.IsZero() {
 		return err
 	}
-	out, err := r.Host.Output(ctx, "/bin/sh", "-c", snapshotMembersScript, "sh", path.Join(d.Real, files.Newest.Name))
+	out, err := r.Host.Output(ctx, transport.Script("read the members in a snapshot", snapshotMembersScript, path.Join(d.Real, files.Newest.Name))...)
 	d.Members = snapshotMembers(out)
 	return err
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // SearchScript prints hints to a zoo.cfg or to data: lines of units and boot scripts that mention ZooKeeper, the
@@ -44,7 +45,7 @@ type Lead struct {
 
 // Search returns the leads to all installations on a host.
 func Search(ctx context.Context, h driver.Host) ([]Lead, error) {
-	out, err := h.Output(ctx, "/bin/sh", "-c", SearchScript, "sh")
+	out, err := h.Output(ctx, transport.Script("look for earlier installations", SearchScript)...)
 	return parseLeads(out), err
 }
 

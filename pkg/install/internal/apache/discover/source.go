@@ -125,7 +125,7 @@ func read[T any](ctx context.Context, h transport.Host, build func(*source) T) (
 		if round == maxRounds {
 			return result, errors.New(h.Name() + ": the files of Apache ZooKeeper refer to each other too deeply")
 		}
-		argv := []string{"/bin/sh", "-c", queryScript, "sh", mark}
+		argv := transport.Script("inspect Apache ZooKeeper", queryScript, mark)
 		for _, q := range s.wanted {
 			argv = append(argv, q.kind, q.arg)
 		}

@@ -19,7 +19,7 @@ const (
 
 // LastZxid returns the zxid of the last transaction in the newest log of a directory on the host.
 func LastZxid(ctx context.Context, h transport.Host, dir string) (int64, error) {
-	res, err := h.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", NewestLogScript, "sh", dir}, Reads: true})
+	res, err := h.Run(ctx, transport.Command{Argv: transport.Script("read the newest transaction log", NewestLogScript, dir), Reads: true})
 	if err != nil {
 		return 0, err
 	}

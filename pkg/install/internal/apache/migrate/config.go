@@ -133,7 +133,7 @@ func (r Return) namedFiles(ctx context.Context) (files []disable.File, err error
 	for _, original := range originals {
 		data, errCopy := hostfile.Read(ctx, r.Host.Conn, r.Paths[original])
 		was, errOriginal := hostfile.Read(ctx, r.Host.Conn, original)
-		newer, errNewer := r.Host.Output(ctx, "/bin/sh", "-c", newerScript, "sh", r.Paths[original], original)
+		newer, errNewer := r.Host.Output(ctx, transport.Script("compare the ages of files", newerScript, r.Paths[original], original)...)
 		if err := errors.Join(errCopy, errOriginal, errNewer); err != nil {
 			return nil, err
 		}
@@ -166,7 +166,7 @@ func (r Return) checkInstalled(ctx context.Context) error {
 	if len(r.Old.Argv) > 0 {
 		java = r.Old.Argv[0]
 	}
-	out, err := r.Host.Output(ctx, "/bin/sh", "-c", installedScript, "sh", r.Server.Apache.User, java, r.Old.Program, classPath(r.Old))
+	out, err := r.Host.Output(ctx, transport.Script("check the old installation", installedScript, r.Server.Apache.User, java, r.Old.Program, classPath(r.Old))...)
 	errs := []error{err}
 	for line := range strings.Lines(out) {
 		errs = append(errs, r.missing(strings.TrimSpace(line)))

@@ -165,7 +165,7 @@ const reserve = 128 << 20
 // places returns the file systems of the target's directories for snapshots and for logs, or of a directory below each.
 func (c Copy) places(ctx context.Context, below string) (data, logs hostfact.Place, err error) {
 	to := c.request(datacopy.Check).To
-	out, err := c.Host.Output(ctx, "/bin/sh", "-c", hostfact.PlaceScript, "sh", path.Join(to.DataDir, below), path.Join(to.LogDir, below))
+	out, err := c.Host.Output(ctx, transport.Script("inspect the data directories", hostfact.PlaceScript, path.Join(to.DataDir, below), path.Join(to.LogDir, below))...)
 	first, second, _ := strings.Cut(out, "\n")
 	return hostfact.ParsePlace(first), hostfact.ParsePlace(second), err
 }

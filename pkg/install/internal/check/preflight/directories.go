@@ -218,7 +218,7 @@ func (i *inspector) denied(v inventory.Server, uses []string) (denied []string, 
 	if !exists {
 		v.Service.User, v.Service.Group = "nobody", "65534"
 	}
-	out, ran := strings.CutSuffix(i.m.Output(i.m.As(v, gather.Shell(AccessScript, uses...))...), "tried\n")
+	out, ran := strings.CutSuffix(i.m.Output(i.m.As(v, transport.Script("try the access to the directories", AccessScript, uses...))...), "tried\n")
 	if !ran && exists { // without the account, nobody may be missing too
 		i.Fail(&problem.Problem{Op: "check which files " + orLogin(user) + " can read", On: v.Name, Err: errors.New("no program could be run as that account"),
 			Do: "run this on the host: su -s /bin/sh " + orLogin(user) + " -c true"})

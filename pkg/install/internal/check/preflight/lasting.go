@@ -4,6 +4,7 @@ import (
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // storage warns of directories whose files do not last.
@@ -15,7 +16,8 @@ func (i *inspector) storage(v inventory.Server) {
 	if v.Backup.IsEnabled() {
 		backups = v.Backup.Dir
 	}
-	losses := hostfact.Volatile(i.m.Script(hostfact.StorageScript, paths.DataDir, paths.DataLogDir, backups), v.IsApache())
+	script := transport.Script("find the file systems of the data", hostfact.StorageScript, paths.DataDir, paths.DataLogDir, backups)
+	losses := hostfact.Volatile(i.m.Output(script...), v.IsApache())
 	for _, l := range losses {
 		i.find(v.Name, Warn, l.Remedy, "%s", l.What)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // ports checks that each port is free or in use by its own server.
@@ -79,7 +80,7 @@ const OtherServers = hostfact.Servers + `for p in $(servers); do echo "$(tr '\0'
 
 // foreign reports other ZooKeeper servers on the machine.
 func (i *inspector) foreign() {
-	out := i.m.Script(OtherServers)
+	out := i.m.Output(transport.Script("look for other servers", OtherServers)...)
 	java, ours := 0, 0
 	for line := range strings.Lines(out) {
 		words := strings.Fields(line)

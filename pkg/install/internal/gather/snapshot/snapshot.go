@@ -114,7 +114,7 @@ func (src *Source) prepare(ctx context.Context, v inventory.Server) error {
 // complete now have only transactions that are committed now. Those of Apache ZooKeeper that are written later may have
 // more than their name says.
 func (src *Source) Begin(ctx context.Context) error {
-	err := action.All(action.Run(gather.Shell(sweepWork, src.Server.Paths.DataDir)...), action.MakeDir(src.Work, src.Machine.MetaFor(src.Server, 0o700)),
+	err := action.All(action.Run(transport.Script("remove the rest of earlier backups", sweepWork, src.Server.Paths.DataDir)...), action.MakeDir(src.Work, src.Machine.MetaFor(src.Server, 0o700)),
 		action.Write(path.Join(src.Work, "begun"), nil, transport.FileMeta{Mode: 0o644}))(ctx, src.Machine)
 	if err != nil {
 		return err
@@ -200,7 +200,7 @@ func (src *Source) fetch(ctx context.Context, made created, to string) (err erro
 	out := io.MultiWriter(f, sum)
 	src.Events.Report(spec.Event{Phase: spec.PhaseCopy, Host: src.Server.Name, Kind: spec.Begin, What: what})
 	for got := int64(0); got < made.Bytes; {
-		res, err := src.Machine.Host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", readPart, "sh", made.File, strconv.FormatInt(got>>20, 10), strconv.Itoa(partSize)}, Reads: true})
+		res, err := src.Machine.Host.Run(ctx, transport.Command{Argv: transport.Script("download the backup", readPart, made.File, strconv.FormatInt(got>>20, 10), strconv.Itoa(partSize)), Reads: true})
 		if err == nil && len(res.Stdout) == 0 {
 			err = &problem.Problem{Op: what, On: src.Server.Name, Err: io.ErrUnexpectedEOF}
 		}

@@ -115,8 +115,8 @@ func Append(ctx context.Context, h driver.Host, v inventory.Server, text []byte,
 	if create {
 		missing = "create"
 	}
-	argv := []string{"/bin/sh", "-c", Script, "sh", dir, missing, appendScript, size}
-	argv = append(argv, h.As(v, []string{"/bin/sh", "-c", appendScript, "sh", dir, size})...)
+	argv := transport.Script("record the change", Script, dir, missing, appendScript, size)
+	argv = append(argv, h.As(v, transport.Script("record the change", appendScript, dir, size))...)
 	_, err := h.Conn.Run(ctx, transport.Command{Argv: argv, Stdin: bytes.NewReader(text), Dir: "/", Brief: true})
 	return err
 }
@@ -129,7 +129,7 @@ for f in "$3" "$4"; do [ ! -e "$f" ] || cat "$f"; done | tail -n "$2"`
 
 // Tail returns the last lines of a file and of its predecessor in the same directory, oldest first.
 func Tail(ctx context.Context, host transport.Host, dir, former, name string, last int) ([]byte, error) {
-	res, err := host.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", ReadScript, "sh", dir, strconv.Itoa(last), former, name}, Reads: true})
+	res, err := host.Run(ctx, transport.Command{Argv: transport.Script("read the history", ReadScript, dir, strconv.Itoa(last), former, name), Reads: true})
 	return res.Stdout, err
 }
 

@@ -208,7 +208,7 @@ func (m *Move) copyParts(ctx context.Context, parts []Part) error {
 		owner = user + ":" + group
 	}
 	for _, p := range parts {
-		err := m.host.Run(ctx, "/bin/sh", "-c", copyScript, "sh", path.Join(p.From, "version-2"), path.Join(p.To, "version-2"), p.Kind, owner)
+		err := m.host.Run(ctx, transport.Script("copy the data", copyScript, path.Join(p.From, "version-2"), path.Join(p.To, "version-2"), p.Kind, owner)...)
 		if err != nil {
 			return &problem.Problem{Op: "move the data of", On: m.v.Name, Err: err, Do: "nothing was removed; free some space in " + p.To + ", or fix the disk, and run the command again"}
 		}
@@ -217,7 +217,7 @@ func (m *Move) copyParts(ctx context.Context, parts []Part) error {
 }
 
 func (m *Move) aside(ctx context.Context, p Part) (string, error) {
-	res, err := m.host.Conn.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", asideScript, "sh", path.Join(p.From, "version-2"), p.Kind}})
+	res, err := m.host.Conn.Run(ctx, transport.Command{Argv: transport.Script("move the old data aside", asideScript, path.Join(p.From, "version-2"), p.Kind)})
 	return strings.TrimSpace(string(res.Stdout)), err
 }
 

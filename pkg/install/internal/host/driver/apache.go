@@ -112,7 +112,7 @@ until listens; do runs "$pid" || { pause 0.1; fail "the server ended"; }; pause 
 
 // Process implements [Driver]. It leaves out Argv, which may have secrets.
 func (a Apache) Process(ctx context.Context) (Process, error) {
-	out, err := a.Host.Output(ctx, "/bin/sh", "-c", ApacheStateScript, "sh", a.Server.Apache.Config)
+	out, err := a.Host.Output(ctx, transport.Script("find the process of Apache ZooKeeper", ApacheStateScript, a.Server.Apache.Config)...)
 	pid, _ := strconv.Atoi(strings.TrimSpace(out)) // 0 if it prints nothing
 	return Process{PID: pid, Managed: pid != 0 && a.unit() != ""}, err
 }
@@ -157,7 +157,7 @@ func (a Apache) CheckCommand(ctx context.Context) error {
 	if program == nil || a.unit() != "" {
 		return nil
 	}
-	out, err := a.Host.Output(ctx, "/bin/sh", "-c", `[ -f "$1" ] || echo missing`, "sh", program[1])
+	out, err := a.Host.Output(ctx, transport.Script("look for the start script", `[ -f "$1" ] || echo missing`, program[1])...)
 	if err != nil || strings.TrimSpace(out) != "missing" {
 		return err
 	}
@@ -193,7 +193,7 @@ func (a Apache) control(ctx context.Context, action string) error {
 	if command == "" {
 		return nil
 	}
-	if err := a.Host.Run(ctx, "/bin/sh", "-c", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, "sh", command, action); err != nil {
+	if err := a.Host.Run(ctx, transport.Script("run apache.control", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, command, action)...); err != nil {
 		return &problem.Problem{Op: command + " on", On: a.Server.Name, Err: LastWords(err), Do: "make that command work on the host, or correct apache.control in the inventory"}
 	}
 	return nil
@@ -217,7 +217,7 @@ func (a Apache) Start(ctx context.Context) error {
 		return err
 	}
 	port, _ := a.Server.ClientPort()
-	await := transport.Command{Argv: []string{"/bin/sh", "-c", awaitApache, "sh", a.Server.Apache.Config, fmt.Sprintf("%04X", port)}, Dir: "/"}
+	await := transport.Command{Argv: transport.Script("start Apache ZooKeeper", awaitApache, a.Server.Apache.Config, fmt.Sprintf("%04X", port)), Dir: "/"}
 	switch {
 	case p.PID != 0:
 	case a.unit() != "":
@@ -271,7 +271,7 @@ func (a Apache) Stop(ctx context.Context) error {
 	err := a.stopUnit(ctx, "--no-block")
 	if err == nil {
 		old := a.Server.Apache
-		err = a.Host.Run(ctx, "/bin/sh", "-c", stopApache, "sh", old.Config, path.Join(old.DataDir, daemon.PIDFileName))
+		err = a.Host.Run(ctx, transport.Script("stop Apache ZooKeeper", stopApache, old.Config, path.Join(old.DataDir, daemon.PIDFileName))...)
 	}
 	if err == nil {
 		err = a.stopUnit(ctx)

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
 )
 
@@ -45,7 +46,7 @@ func (d Daemon) PlanService(p Plan) error {
 	case HookInit:
 		text, err := boot.InitScript()
 		p.Write(InitFile(boot.Name), text, 0o755)
-		if strings.TrimSpace(p.Output("/bin/sh", "-c", LinkedScript, "sh", boot.Name)) != "yes" {
+		if strings.TrimSpace(p.Output(transport.Script("look for the links of the init script", LinkedScript, boot.Name)...)) != "yes" {
 			p.Run("update-rc.d", boot.Name, "defaults")
 		}
 		return err

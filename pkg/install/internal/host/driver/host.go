@@ -37,7 +37,7 @@ func (h Host) Output(ctx context.Context, argv ...string) (string, error) {
 func (h Host) complaint(ctx context.Context, script string, args ...string) string {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	line, _ := h.Output(ctx, append([]string{"/bin/sh", "-c", script, "sh"}, args...)...)
+	line, _ := h.Output(ctx, transport.Script("read the log", script, args...)...)
 	return strings.TrimSpace(line)
 }
 
@@ -52,6 +52,7 @@ func (h Host) Owner(v inventory.Server) (user, group string) {
 // As returns a command that runs argv as the server's account, with the server's limit of open files if the host
 // permits it.
 func (h Host) As(v inventory.Server, argv []string) []string {
+	step := transport.Step(argv)
 	if user, _ := h.Owner(v); user != "" {
 		switch {
 		case h.Facts.Tools["runuser"] != "":
@@ -62,11 +63,11 @@ func (h Host) As(v inventory.Server, argv []string) []string {
 			argv = []string{"su", "-s", "/bin/sh", user, "-c", transport.QuoteAll(argv...)}
 		}
 	}
-	return append([]string{"/bin/sh", "-c", LimitScript, strconv.Itoa(v.Service.MaxOpenFiles)}, argv...)
+	return append(transport.Script(step, LimitScript, strconv.Itoa(v.Service.MaxOpenFiles)), argv...)
 }
 
-// LimitScript runs a command with $0 as the limit of open files, or with the highest limit that the host permits.
-const LimitScript = `ulimit -n "$0" 2>/dev/null || ulimit -n "$(ulimit -H -n)" 2>/dev/null; exec "$@"`
+// LimitScript runs a command with $1 as the limit of open files, or with the highest limit that the host permits.
+const LimitScript = `ulimit -n "$1" 2>/dev/null || ulimit -n "$(ulimit -H -n)" 2>/dev/null; shift; exec "$@"`
 
 // Systemd reports whether systemd manages the server.
 func (h Host) Systemd(v inventory.Server) bool {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // Logout finds out what becomes of the processes that this login starts on the host.
@@ -11,7 +12,7 @@ func (h Host) Logout(ctx context.Context) (hostfact.Logout, error) {
 	if !h.Facts.Systemd {
 		return hostfact.Logout{}, nil
 	}
-	out, err := h.Output(ctx, "/bin/sh", "-c", hostfact.LogoutScript, "sh")
+	out, err := h.Output(ctx, transport.Script("ask systemd-logind about the logout", hostfact.LogoutScript)...)
 	return hostfact.ParseLogout(out), err
 }
 

@@ -53,7 +53,7 @@ func (z Zkctl) Process(ctx context.Context) (Process, error) {
 	if h.Systemd(v) && h.Facts.Systemd {
 		asked.Go(func() { unit, unitErr = h.Show(ctx, v.Service.Name+".service", "MainPID") })
 	}
-	out, err := h.Output(ctx, "/bin/sh", "-c", StateScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
+	out, err := h.Output(ctx, transport.Script("find the server's process", StateScript, path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())...)
 	asked.Wait()
 	if err := cmp.Or(err, unitErr); err != nil {
 		return Process{}, err
@@ -124,7 +124,7 @@ func (z Zkctl) stopProcess(ctx context.Context) error {
 	}
 	if ctx.Err() == nil { // zkctl server stop finds no server whose data directory was deleted
 		if st, lookErr := z.Process(ctx); lookErr == nil && st.PID != 0 && !st.Managed {
-			err = z.Host.Run(ctx, "/bin/sh", "-c", terminateScript, "sh", strconv.Itoa(st.PID))
+			err = z.Host.Run(ctx, transport.Script("stop the server", terminateScript, strconv.Itoa(st.PID))...)
 		}
 	}
 	return z.Failed("stop", err)
@@ -149,7 +149,7 @@ fi 2>/dev/null; :`
 // ReplacedProgram returns the SHA-256 of the program that the server's process runs, if another one has replaced that on the
 // host. It returns "" otherwise, or if that is unknown.
 func (z Zkctl) ReplacedProgram(ctx context.Context, pid int) (string, error) {
-	out, err := z.Host.Output(ctx, "/bin/sh", "-c", ProgramScript, "sh", strconv.Itoa(pid), z.Server.Paths.Binary)
+	out, err := z.Host.Output(ctx, transport.Script("check the server's program", ProgramScript, strconv.Itoa(pid), z.Server.Paths.Binary)...)
 	if sum, _, _ := strings.Cut(strings.TrimSpace(out), " "); err == nil && sum != "installed" {
 		return sum, nil
 	}
@@ -163,7 +163,7 @@ const NewerScript = `[ "$1" -nt "$2" ] && echo yes; :`
 // edited it and restarted the server without zkctl. The server writes its pid file when it starts.
 func (z Zkctl) StartedEdited(ctx context.Context) (bool, error) {
 	v := z.Server
-	out, err := z.Host.Output(ctx, "/bin/sh", "-c", NewerScript, "sh", path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())
+	out, err := z.Host.Output(ctx, transport.Script("check the age of zoo.cfg", NewerScript, path.Join(v.Paths.DataDir, daemon.PIDFileName), v.ConfigFile())...)
 	return strings.TrimSpace(out) == "yes", err
 }
 
@@ -231,7 +231,7 @@ func (z Zkctl) RunsAsRoot(ctx context.Context, pid int) (bool, error) {
 	if pid == 0 || !z.rootMayHaveRun() {
 		return false, nil
 	}
-	out, err := z.Host.Output(ctx, "/bin/sh", "-c", RootScript, "sh", strconv.Itoa(pid))
+	out, err := z.Host.Output(ctx, transport.Script("check the server's account", RootScript, strconv.Itoa(pid))...)
 	return strings.TrimSpace(out) == "0", err
 }
 

@@ -42,7 +42,7 @@ func (l *Set) confirm(ctx context.Context, m *Host) {
 	defer cancel()
 	at := l.run.Now()
 	args := slices.Concat([]string{l.note.Run}, m.shared, lists.Map(m.held, File))
-	err := m.lockRun(ctx, KeepScript, args...)
+	err := m.lockRun(ctx, "renew the lock", KeepScript, args)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var exit *transport.ExitError

@@ -129,7 +129,7 @@ func CheckFree(ctx context.Context, r Run, hosts []*Host) error {
 	return r.each(ctx, hosts[:1], func(ctx context.Context, m *Host) error {
 		for _, v := range m.Servers {
 			at := m.places(v)[0] // enough for most runs; Take tries them all
-			busy, _, err := m.lockCommand(ctx, v, at, transport.Command{Argv: []string{"/bin/sh", "-c", ReadScript, "sh", at.dir, at.name}, Reads: true})
+			busy, _, err := m.lockCommand(ctx, v, at, transport.Command{Argv: transport.Script("read the lock", ReadScript, at.dir, at.name), Reads: true})
 			if err == nil && busy != nil && r.takeoverReason(*busy) == "" {
 				return busy.problem()
 			}
@@ -249,7 +249,7 @@ func (l *Set) try(ctx context.Context, m *Host, v inventory.Server, at place) (*
 	var err error
 	for range 3 { // the lock of another run may be just released or written
 		busy, out, err = m.lockCommand(ctx, v, at, transport.Command{
-			Argv:  []string{"/bin/sh", "-c", script, "sh", at.dir, at.name},
+			Argv:  transport.Script("take the lock", script, at.dir, at.name),
 			Stdin: strings.NewReader(l.text + "\n"),
 		})
 		if err != nil || busy == nil || busy.text != "" {
@@ -352,7 +352,7 @@ func (l *Set) takeOver(ctx context.Context, b busyLock) error {
 		if !l.run.Break && b.age > Stale {
 			only = "stale"
 		}
-		if err := b.m.lockRun(ctx, DropScript, b.at.dir, b.at.name, b.at.name+transport.TemporaryTag+"drop", b.text, only); err != nil {
+		if err := b.m.lockRun(ctx, "take over the lock", DropScript, []string{b.at.dir, b.at.name, b.at.name + transport.TemporaryTag + "drop", b.text, only}); err != nil {
 			return err
 		}
 		next, err := l.try(ctx, b.m, b.v, b.at)
@@ -368,8 +368,8 @@ func (l *Set) takeOver(ctx context.Context, b busyLock) error {
 	return b.problem()
 }
 
-func (m *Host) lockRun(ctx context.Context, script string, args ...string) error {
-	_, err := m.Conn.RunLock(ctx, transport.Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...)})
+func (m *Host) lockRun(ctx context.Context, step, script string, args []string) error {
+	_, err := m.Conn.RunLock(ctx, transport.Command{Argv: transport.Script(step, script, args...)})
 	return err
 }
 
@@ -385,8 +385,10 @@ func (l *Set) Release(ctx context.Context) {
 			return nil
 		}
 		args := append([]string{l.note.Run}, m.Files()...) // with a lock that was taken when the run was cancelled
-		if err := m.lockRun(ctx, FreeScript, args...); err != nil {
-			l.run.Releasing(m.Name, "the lock could not be removed and expires after a minute: "+err.Error())
+		if err := m.lockRun(ctx, "release the lock", FreeScript, args); errors.Is(err, transport.ErrConnectionLost) {
+			l.run.Releasing(m.Name, "the lock could not be removed without a connection, and expires after a minute")
+		} else if err != nil {
+			l.run.Releasing(m.Name, "the lock could not be removed and expires after a minute: "+problem.Without(m.Name, err))
 		} else if err := m.removeLockDirs(ctx); err != nil {
 			l.run.Logger.Debug("remove the directory of the lock", "host", m.Name, "err", err)
 		}

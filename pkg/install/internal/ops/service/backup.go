@@ -81,7 +81,7 @@ func backupDir(p *ops.Planner, v inventory.Server) {
 	if info := p.Machine.Stat(dir); info == nil && p.Find(plan.CreatesDir, dir) == nil {
 		p.Directory(v, dir, p.Machine.MetaFor(v, 0o700))
 	} else if info != nil && user != "" && info.Owner != user && p.Machine.MayTakeBackupDir(v, *info) {
-		p.Add(v.Name, fmt.Sprintf("hand %s and the backups in it to %s:%s", dir, user, group), action.Run(gather.Shell(handOverScript, dir, v.Ensemble, info.Owner, user+":"+group)...))
+		p.Add(v.Name, fmt.Sprintf("hand %s and the backups in it to %s:%s", dir, user, group), action.Run(transport.Script("hand over the backups", handOverScript, dir, v.Ensemble, info.Owner, user+":"+group)...))
 	}
 }
 

@@ -88,10 +88,10 @@ func Account(p *ops.Planner, v inventory.Server) {
 	}
 	hasUser, hasGroup := p.Machine.HasAccount(v)
 	if !hasGroup && p.Find(plan.CreatesGroup, group) == nil {
-		p.Add("", "create group "+group, action.Run(gather.Shell(gather.AddGroupScript, group)...)).Is(plan.CreatesGroup, group)
+		p.Add("", "create group "+group, action.Run(transport.Script("create the group", gather.AddGroupScript, group)...)).Is(plan.CreatesGroup, group)
 	}
 	if !hasUser && p.Find(plan.CreatesUser, user) == nil {
-		p.Add("", "create user "+user, action.Run(gather.Shell(gather.AddUserScript, user, group)...)).Is(plan.CreatesUser, user)
+		p.Add("", "create user "+user, action.Run(transport.Script("create the user", gather.AddUserScript, user, group)...)).Is(plan.CreatesUser, user)
 	}
 }
 

@@ -155,7 +155,7 @@ grep -lsF -- "$b" /etc/systemd/system/*.service /etc/init.d/* /etc/cron.d/* 2>/d
 
 // binaryUser returns a process or file that still uses the binary, or "" if there is none.
 func binaryUser(p *ops.Planner, binary string) string {
-	out := p.Machine.Script(UsersScript, binary)
+	out := p.Machine.Output(transport.Script("look for users of the program", UsersScript, binary)...)
 	for line := range strings.Lines(out) {
 		line = strings.TrimSpace(line)
 		if line != "" && !mine(p, line) {

@@ -129,7 +129,7 @@ func (cf *Signer) Copying(store []byte, chain []*x509.Certificate) CertificateSo
 // recertify gives a running server a new key and certificate. If it cannot use them, it gets the former ones back.
 func (cf *Signer) recertify(ctx context.Context, m *gather.Machine, v inventory.Server, put CertificateSource) error {
 	former := func(ctx context.Context, do string) error {
-		return m.Run(ctx, "/bin/sh", "-c", formerStoreScript, "sh", do, transport.TemporaryTag+"former", spec.StoreOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))
+		return m.Run(ctx, transport.Script("save or restore the former certificate", formerStoreScript, do, transport.TemporaryTag+"former", spec.StoreOf(v), path.Join(v.ManagedTLSDir(), authority.ServerCertFile))...)
 	}
 	if err := former(ctx, "keep"); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // Engines has the two servers of a migration on their host. It implements [migrate.Host].
@@ -94,7 +95,7 @@ func (e Engines) Choose(ctx context.Context, engine inventory.Engine) error {
 	if engine == inventory.EngineApache {
 		from, to = to, from
 	}
-	return e.Machine.Run(ctx, "/bin/sh", "-c", chooseScript, "sh", from, to)
+	return e.Machine.Run(ctx, transport.Script("choose the server to start", chooseScript, from, to)...)
 }
 
 // Fence implements [migrate.Host].

@@ -162,7 +162,7 @@ const KeepScript = `cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2"`
 
 // Label gives a program the SELinux type that systemd may start.
 func Label(binary string) Action {
-	return Run(gather.Shell(LabelScript, binary, regexp.QuoteMeta(binary), gather.ProgramType)...)
+	return Run(transport.Script("label the program for SELinux", LabelScript, binary, regexp.QuoteMeta(binary), gather.ProgramType)...)
 }
 
 // Unlabel removes the rule that [Label] has added.
@@ -170,7 +170,7 @@ func Unlabel(m *gather.Machine, binary string) Action {
 	if !m.Facts.Systemd || m.Facts.Tools["restorecon"] == "" {
 		return All()
 	}
-	return Run(gather.Shell(unlabelScript, regexp.QuoteMeta(binary))...)
+	return Run(transport.Script("remove the rule for SELinux", unlabelScript, regexp.QuoteMeta(binary))...)
 }
 
 // LabelScript gives file $1 the type $3. It adds a permanent rule for the pattern $2. If the host has no semanage, the
@@ -204,7 +204,7 @@ func CopyProgram(v inventory.Server, exe string) Action {
 		if err := m.Host.MkdirAll(ctx, path.Dir(dst), transport.FileMeta{Mode: 0o755}); err != nil {
 			return err
 		}
-		if err := m.Run(ctx, append(gather.Shell(copyProgramScript, exe, spec.Staged(dst), dst), m.As(v, []string{"cat", exe})...)...); err != nil {
+		if err := m.Run(ctx, append(transport.Script("copy the running program", copyProgramScript, exe, spec.Staged(dst), dst), m.As(v, []string{"cat", exe})...)...); err != nil {
 			return &problem.Problem{Op: "write " + dst + " on", On: v.Name, Err: err, Do: "copy zkctl there, and run the command again"}
 		}
 		return relabel(ctx, m, dst)
@@ -257,8 +257,8 @@ func LendProgram(ctx context.Context, h driver.Host, v inventory.Server, program
 	if use.Arch != h.Facts.Arch {
 		return "", nil, fail(fmt.Errorf("the host has %s, and %s is for %s", h.Facts.Arch, use.Path, use.Arch))
 	}
-	res, err := h.Conn.Run(ctx, transport.Command{Argv: []string{"/bin/sh", "-c", roomScript, "sh", strconv.FormatInt(2*use.Size>>10, 10),
-		"/var/tmp", "/tmp", "/dev/shm", "/run", path.Dir(v.Paths.Binary)}})
+	res, err := h.Conn.Run(ctx, transport.Command{Argv: transport.Script("find room for the program", roomScript, strconv.FormatInt(2*use.Size>>10, 10),
+		"/var/tmp", "/tmp", "/dev/shm", "/run", path.Dir(v.Paths.Binary))})
 	dir := strings.TrimSpace(string(res.Stdout))
 	if err != nil || !strings.HasPrefix(path.Base(dir), spec.WorkPrefix) {
 		return "", nil, fail(driver.LastWords(cmp.Or(err, fmt.Errorf("unexpected output %.200q", dir))))
@@ -276,4 +276,6 @@ func (r *Replacement) kept() string {
 	return spec.Previous(r.Dst)
 }
 
-func keep(from, to string) Action { return Run(gather.Shell(KeepScript, from, to)...) }
+func keep(from, to string) Action {
+	return Run(transport.Script("copy the program", KeepScript, from, to)...)
+}
