@@ -22,6 +22,8 @@ require() { # WHAT
 
 licensed=
 copy "$(go env GOROOT)" go
+# Distributions move Go's licence elsewhere. The Go Authors' modules in its source have the same text and patent grant.
+[ -n "$licensed" ] || copy "$(go env GOROOT)/src/vendor/golang.org/x/crypto" go
 require "the installation of Go in $(go env GOROOT)"
 for platform; do
   GOOS=${platform%/*} GOARCH=${platform#*/} go list -buildvcs=false -deps \

@@ -2,6 +2,7 @@ package packages
 
 import (
 	"debug/buildinfo"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -38,4 +39,17 @@ func checkLicenses(t *testing.T, dist string) {
 			}
 		}
 	}
+}
+
+// Debian's package of Go has these entries in GOROOT, and its licence in /usr/share/doc.
+func TestLicenseOfDebiansGo(t *testing.T) {
+	root, debians, out := strings.TrimSpace(string(testutil.Output(t, exec.Command("go", "env", "GOROOT")))), t.TempDir(), t.TempDir()
+	for _, name := range []string{"VERSION", "api", "bin", "go.env", "lib", "misc", "pkg", "src", "test"} {
+		must(t, os.Symlink(filepath.Join(root, name), filepath.Join(debians, name)))
+	}
+	cmd := exec.Command("tools/licenses.sh", out)
+	cmd.Dir, cmd.Env = source, append(os.Environ(), "GOROOT="+debians)
+	testutil.Run(t, cmd)
+	testutil.Contains(t, string(testutil.ReadFile(t, filepath.Join(out, "go", "LICENSE"))), "The Go Authors", "Redistributions in binary form")
+	testutil.Contains(t, string(testutil.ReadFile(t, filepath.Join(out, "go", "PATENTS"))), "Additional IP Rights Grant")
 }
