@@ -59,6 +59,10 @@ var scripts = []string{
 	"{\n./zkServer.sh start\necho kafka\n} | cat",
 	"./zkServer.sh start <<END\ninput\nEND",
 	"# a comment \\\n./zkServer.sh start",
+	"# GBK \xc6\xf4\xb6\xaf\n./zkServer.sh start # \xc6\xf4\xb6\xaf",
+	"echo caf\xe9; A='\xe9' ./zkServer.sh start \xe9; echo \"\xe9\"",
+	"# Shift JIS \x95\\\n./zkServer.sh start # \x95\\\necho kafka",
+	"sh -c 'echo \xe9; ./zkServer.sh start'",
 }
 
 func startersIn(text string) (jobs []job) {

@@ -9,6 +9,7 @@ import (
 	"mvdan.cc/sh/v3/syntax"
 
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 )
 
 // A span is a part of a text.
@@ -17,10 +18,6 @@ type span struct{ start, end int }
 func spanOf(n syntax.Node) span { return span{int(n.Pos().Offset()), int(n.End().Offset())} }
 
 func (s span) meets(o span) bool { return s.start < o.end && o.start < s.end }
-
-func parse(text string) (*syntax.File, error) {
-	return syntax.NewParser().Parse(strings.NewReader(text), "")
-}
 
 var (
 	// grouped matches a command that is in a group already, and tests one that only asks.
@@ -44,7 +41,7 @@ func simple(command syntax.Command) bool {
 
 // commandsOn returns the simple commands and the groups on a line of a script. A line in a here-document is a script of its own.
 func commandsOn(text string, line span) (all []span) {
-	file, err := parse(text)
+	file, err := discover.ParseScript(text)
 	if err != nil {
 		return nil
 	}
@@ -90,7 +87,7 @@ func (g goal) group(text string, line span, wanted func(string) bool, cleanup bo
 		}
 		text = text[:s.start] + edited + text[s.end:]
 	}
-	if _, err := parse(text); err != nil || len(commands) == 0 {
+	if _, err := discover.ParseScript(text); err != nil || len(commands) == 0 {
 		return "", errors.New("zkctl does not understand the line of the old server, and an edit would break the script")
 	}
 	return text, nil
@@ -99,7 +96,7 @@ func (g goal) group(text string, line span, wanted func(string) bool, cleanup bo
 // groupEnd returns where [closing] follows the commands at the start of text, or -1.
 func groupEnd(text string) int {
 	for _, m := range regexp.MustCompile(regexp.QuoteMeta(closing)).FindAllStringIndex(text, -1) {
-		if _, err := parse(text[:m[0]]); err == nil {
+		if _, err := discover.ParseScript(text[:m[0]]); err == nil {
 			return m[0]
 		}
 	}

@@ -127,7 +127,7 @@ func logicalLines(text string) []string {
 	var all []string
 	continued := false
 	for line := range strings.Lines(text) {
-		comment := !continued && strings.HasPrefix(strings.TrimSpace(line), "#")
+		comment := !continued && strings.IndexAny(strings.TrimSpace(line), "#;") == 0
 		if continued {
 			all[len(all)-1] += line
 		} else {

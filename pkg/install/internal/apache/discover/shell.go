@@ -27,7 +27,7 @@ const (
 
 func parseShell(text string) shellScript {
 	s := shellScript{variables: make(map[string]string)}
-	file, err := syntax.NewParser().Parse(strings.NewReader(text), "")
+	file, err := ParseScript(text)
 	if s.valid = err == nil; !s.valid {
 		return s
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
@@ -52,6 +53,9 @@ func (i *inspection) startCommand() string {
 		return p.Value != "" && secret.In(p.Key, p.Value) && strings.Contains(command, "-D"+p.Key+"=")
 	}
 	if slices.ContainsFunc(in.Flags, showsSecret) || secret.Text(secret.Prose, command) != command || strings.ContainsFunc(command, func(c rune) bool { return c < ' ' }) {
+		return ""
+	}
+	if !utf8.ValidString(command) { // an inventory cannot hold it
 		return ""
 	}
 	return command

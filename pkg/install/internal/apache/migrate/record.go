@@ -61,13 +61,13 @@ func Read(ctx context.Context, h transport.Host, v inventory.Server) (Record, er
 		return Record{}, &problem.Problem{Op: "read the record of the migration of", On: v.Name, Err: fmt.Errorf("%s is damaged, or a newer zkctl wrote it", File(v)),
 			Do: "put the file back; or remove it, and write the secret settings of zoo.cfg into the inventory"}
 	}
-	return r, nil
+	return r.withTexts(unescapeBytes), nil
 }
 
 // Write writes the record of a server.
 func (r Record) Write(ctx context.Context, h transport.Host, v inventory.Server) error {
 	r.Note = "Written by zkctl: the server of Apache ZooKeeper that this one replaces, and its secret settings."
-	text, err := json.MarshalIndent(r, "", "  ")
+	text, err := json.MarshalIndent(r.withTexts(escapeBytes), "", "  ")
 	if err != nil {
 		return err
 	}
