@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/zkctl/zkctl/internal/fileattr"
 )
 
 // A Draft is the new content of a file. The file does not change before Commit.
@@ -76,7 +78,7 @@ func refused(err error) bool {
 func (d *Draft) Target() string { return d.target }
 
 // Commit gives the file the content of the draft, in one step if it can be replaced. Otherwise it is overwritten. The file
-// keeps its owner if this user may set that, and else its group if possible.
+// keeps its owner if this user may set that, and else its group if possible. It keeps its extended attributes.
 func (d *Draft) Commit(mode fs.FileMode) error { return d.commit(mode, false) }
 
 // CommitPrivate is Commit for content that only this user may read. It does not overwrite a file of another user.
@@ -92,7 +94,13 @@ func (d *Draft) commit(mode fs.FileMode, private bool) error {
 			_ = d.Chown(-1, int(st.Gid))
 		}
 	}
-	if err := errors.Join(d.Chmod(mode), d.Sync()); err != nil {
+	if err := d.Chmod(mode); err != nil {
+		return err
+	}
+	if _, err := fileattr.Keep(d.target, d.Name()); err != nil {
+		return err
+	}
+	if err := d.Sync(); err != nil {
 		return err
 	}
 	if err := os.Rename(d.Name(), d.target); refused(err) {

@@ -40,7 +40,9 @@ type Host interface {
 
 	// WriteFile writes a file atomically: it writes a temporary file in the same directory,
 	// syncs it, checks its SHA-256, sets its meta and renames it. It replaces a symbolic link at
-	// path, and fails for a directory.
+	// path, and fails for a directory. A file keeps its SELinux label and its extended attributes.
+	// It keeps its ACL, unless meta is new and does not let everybody read. A new file gets the
+	// label for its path.
 	WriteFile(ctx context.Context, path string, data []byte, meta FileMeta) error
 
 	// Upload is WriteFile for large files. It calls progress, if not nil, with the number of
@@ -62,7 +64,7 @@ type Host interface {
 	RemoveAll(ctx context.Context, path string) error
 
 	// Rename moves a file or directory and replaces a file at the new path. Within a file system it
-	// is atomic.
+	// is atomic. Labels and attributes are as after WriteFile.
 	Rename(ctx context.Context, oldPath, newPath string) error
 
 	// Symlink creates the symbolic link path to target. It atomically replaces a file or link at path.

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/fileattr"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
@@ -190,15 +191,23 @@ func (s nativeStore) mkdirAll(ctx context.Context, p string, meta FileMeta) erro
 		os.Remove(p)
 		return err
 	}
+	fileattr.Relabel(ctx, p)
 	return nil
 }
 
 func (nativeStore) remove(_ context.Context, p string) error    { return os.Remove(p) }
 func (nativeStore) removeAll(_ context.Context, p string) error { return os.RemoveAll(p) }
 
-func (nativeStore) rename(_ context.Context, oldPath, newPath string) error {
-	if err := os.Rename(oldPath, newPath); err != nil {
+func (nativeStore) rename(ctx context.Context, oldPath, newPath string) error {
+	replaces, err := fileattr.Keep(newPath, oldPath)
+	if err == nil {
+		err = os.Rename(oldPath, newPath)
+	}
+	if err != nil {
 		return err
+	}
+	if !replaces {
+		fileattr.Relabel(ctx, newPath)
 	}
 	if err := (disk.OS{}).SyncDir(filepath.Dir(newPath)); !errors.Is(err, fs.ErrPermission) {
 		return err

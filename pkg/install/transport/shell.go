@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/fileattr"
 	"github.com/zkctl/zkctl/internal/limit"
 )
 
@@ -214,7 +215,7 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 
 // putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
 // the salt.
-const putScript = sumFunction + `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
+const putScript = sumFunction + fileattr.Script + `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
 if [ "$6" = stdin ]; then stat -- "${d:-/}/." >/dev/null || exit; rm -f -- "$t"; (umask 077; set -C; exec cat >"$t") || exit; fi
@@ -223,7 +224,7 @@ if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum)
 elif [ "$6" = stdin ]; then s=$(sha256sum <"$t"); else s=$(sum "$t") && s=${s#\\}; fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
-chmod -- "$4" "$t" && mv -f -T -- "$t" "$1" || exit
+chmod -- "$4" "$t" && replace "$t" "$1" || exit
 trap - EXIT; sync "${d:-/}" 2>/dev/null || sync`
 
 func (s *shellStore) put(ctx context.Context, f newFile) error {
@@ -258,9 +259,9 @@ if [ -n "$3" ]; then chown -- "$3" "$1" || exit; fi; exec chmod -- "$2" "$1"`, p
 }
 
 func (s *shellStore) mkdirAll(ctx context.Context, p string, meta FileMeta) error {
-	_, err := s.do(ctx, "mkdir", p, `if [ -d "$1" ]; then exit 0; fi
+	_, err := s.do(ctx, "mkdir", p, fileattr.Script+`if [ -d "$1" ]; then exit 0; fi
 if [ -e "$1" ] || [ -L "$1" ]; then echo "Not a directory" >&2; exit 1; fi
-d=${1%/*}; mkdir -p -- "${d:-/}" && (umask 077; mkdir -- "$1") || { [ -d "$1" ]; exit; }
+d=${1%/*}; mkdir -p -- "${d:-/}" && (umask 077; mkdir -- "$1") || { [ -d "$1" ]; exit; }; relabel "$1"
 if [ -n "$3" ]; then chown -- "$3" "$1" || { rmdir -- "$1"; exit 1; }; fi; exec chmod -- "$2" "$1"`,
 		p, octal(meta.Mode), ownership(meta))
 	var pathErr *fs.PathError
@@ -282,7 +283,7 @@ func (s *shellStore) removeAll(ctx context.Context, p string) error {
 }
 
 func (s *shellStore) rename(ctx context.Context, oldPath, newPath string) error {
-	_, err := s.do(ctx, "rename", oldPath, `mv -f -T -- "$1" "$2" || exit; sync "${2%/*}/" 2>/dev/null || sync`, oldPath, newPath)
+	_, err := s.do(ctx, "rename", oldPath, fileattr.Script+`replace "$1" "$2" || exit; sync "${2%/*}/" 2>/dev/null || sync`, oldPath, newPath)
 	return err
 }
 

@@ -107,9 +107,16 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 
 // WriteAtomic replaces the contents of a file. After a crash the file has either the old or the new
 // contents; they are the new ones if WriteAtomic had returned without an error. It writes
-// name+".tmp" first, as AtomicFileOutputStream.java does.
+// name+".tmp" first, as AtomicFileOutputStream.java does. The file keeps its extended attributes.
 func WriteAtomic(fsys FS, name string, content []byte, perm fs.FileMode) error {
-	return writeAtomic(fsys, name, content, perm, File.Sync)
+	return writeAtomic(fsys, name, content, perm, func(f File) error {
+		if f, ok := f.(*osFile); ok {
+			if err := f.keepAttributes(name); err != nil {
+				return err
+			}
+		}
+		return f.Sync()
+	})
 }
 
 // WriteAtomicLike does the same as [WriteAtomic], but the file gets the mode and, if this user may

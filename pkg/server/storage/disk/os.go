@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/zkctl/zkctl/internal/fileattr"
 )
 
 // OS is the operating system's file system.
@@ -162,8 +164,8 @@ func (o *osFile) writeBack(off, n int64) error {
 
 func (o *osFile) dropCache(off, n int64) { dropCache(o.f, off, n) }
 
-// syncLike gives the file the mode and, if this user may set it, the owner of another file. It
-// makes them and the contents durable.
+// syncLike gives the file the mode, the attributes and, if this user may set it, the owner of another
+// file. It makes them and the contents durable.
 func (o *osFile) syncLike(other string) error {
 	st, err := os.Stat(other)
 	if err != nil {
@@ -175,7 +177,16 @@ func (o *osFile) syncLike(other string) error {
 	if err := o.f.Chmod(st.Mode().Perm()); err != nil {
 		return err
 	}
+	if err := o.keepAttributes(other); err != nil {
+		return err
+	}
 	return o.f.Sync() // fdatasync would not include the mode and the owner
+}
+
+// keepAttributes gives the file the extended attributes of another one, if that exists.
+func (o *osFile) keepAttributes(other string) error {
+	_, err := fileattr.Keep(other, o.f.Name())
+	return err
 }
 
 // copyOwner sets the owner and group of a file to those of another. If the user may not do that, it

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/fileattr"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
@@ -178,12 +179,12 @@ func serverFiles(ctx context.Context, m *gather.Machine, v inventory.Server, ver
 
 // formerStoreScript keeps copies of the files in its arguments after $2, puts them back, or removes them, as $1 says. $2
 // ends the names of the copies.
-const formerStoreScript = `do=$1 tag=$2; shift 2
+const formerStoreScript = fileattr.Script + `do=$1 tag=$2; shift 2
 for f; do
   kept=${f%/*}/.${f##*/}$tag
   case $do in
     keep) [ ! -f "$f" ] || cp -p "$f" "$kept" ;;
-    back) [ ! -f "$kept" ] || mv -f "$kept" "$f" ;;
+    back) [ ! -f "$kept" ] || replace "$kept" "$f" ;;
     *) rm -f "$kept" ;;
   esac || exit 1
 done`

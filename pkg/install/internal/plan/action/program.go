@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/fileattr"
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -158,7 +159,8 @@ func (r *Replacement) Discard(ctx context.Context) error {
 	return Discard(ctx, r.Machine.Host, spec.Staged(r.Dst))
 }
 
-const KeepScript = `cp -p "$1" "$2.tmp" && sync "$2.tmp" && mv -f "$2.tmp" "$2"`
+// KeepScript copies the program $1 to $2.
+const KeepScript = fileattr.Script + `cp -p "$1" "$2.tmp" && sync "$2.tmp" && replace "$2.tmp" "$2"`
 
 // Label gives a program the SELinux type that systemd may start.
 func Label(binary string) Action {
@@ -194,8 +196,8 @@ func relabel(ctx context.Context, m *gather.Machine, binary string) error {
 
 // copyProgramScript copies the program $1 of a process to $3 by way of $2. The other arguments are a command that prints it
 // as the server's account, because root may not look into the processes of others in a container.
-const copyProgramScript = `exe=$1 tmp=$2 to=$3; shift 3
-{ cat "$exe" >"$tmp" 2>/dev/null || "$@" >"$tmp"; } && chmod 755 "$tmp" && sync && mv -f "$tmp" "$to"`
+const copyProgramScript = fileattr.Script + `exe=$1 tmp=$2 to=$3; shift 3
+{ cat "$exe" >"$tmp" 2>/dev/null || "$@" >"$tmp"; } && chmod 755 "$tmp" && sync && replace "$tmp" "$to"`
 
 // CopyProgram writes the program of a server again, from the file exe of its process.
 func CopyProgram(v inventory.Server, exe string) Action {
