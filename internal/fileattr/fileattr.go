@@ -16,11 +16,14 @@ import (
 
 // Script defines two functions for /bin/sh. "relabel FILE" is [Relabel]. "replace NEW FILE" is [Keep] and an atomic rename,
 // and relabels a file that replaces none. The cp of busybox copies no attributes, so there the ACL needs setfacl. Some
-// versions of cp take the ACL for one of the other attributes, which an empty file shows.
+// versions of cp take the ACL for one of the other attributes, which an empty file shows. That of uutils lets everybody
+// write to a read-only file while it sets attributes, so the mode comes last.
 const Script = `relabel() { ! command -v restorecon >/dev/null || restorecon -F -- "$1" >/dev/null 2>&1; :; }
 keep_attributes() {
+  chmod -- u+w "$1"
   if [ $((0${2%% *} & 4)) != 0 ] || [ "${2% *}" = "$(stat -c '%a %u %g' -- "$3")" ]; then
-    cp --attributes-only --preserve=mode,xattr -- "$3" "$1" || { acl=$(getfacl -- "$3") && echo "$acl" | setfacl --set-file=- -- "$1"; }
+    cp --attributes-only --preserve=xattr -- "$3" "$1"
+    cp --attributes-only --preserve=mode -- "$3" "$1" || { acl=$(getfacl -- "$3") && echo "$acl" | setfacl --set-file=- -- "$1"; }
   elif cp --attributes-only --preserve=xattr -- "$3" "$1.acl"; then
     case $(ls -ld -- "$1.acl") in ??????????+*) ;; *) cp --attributes-only --preserve=xattr -- "$3" "$1" ;; esac
   fi
