@@ -88,9 +88,6 @@ func TestErrorsNameTheStep(t *testing.T) {
 		if args[0] == "doctor" || args[0] == "support-bundle" { // they go on, and say for each server what they lack
 			most = 3
 		}
-		if os.Getenv("SHOW") != "" {
-			t.Logf("==== %s %d %v -> %d\n%s", args[0], packets, interrupt, status, said)
-		}
 		switch {
 		case scriptFragment.MatchString(said):
 			t.Errorf("%s shows a script after %d packets:\n%s", args[0], packets, said)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/internal/secret/allowlist"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // A Bundle collects files, in a directory beside the archive, until it writes them. It is safe for concurrent use.
@@ -24,9 +25,10 @@ type Bundle struct {
 	Contents
 	Secrets Secrets
 
-	dir string
-	mu  sync.Mutex
-	n   int // names the files in dir, because the names in the archive differ on no file system
+	dir     string
+	mu      sync.Mutex
+	n       int      // names the files in dir, because the names in the archive differ on no file system
+	outages []string // hosts whose outage is in Missing
 }
 
 // New returns an empty Bundle. Remove deletes its files, which are below the directory where.
@@ -120,12 +122,19 @@ func (b *Bundle) filtered(name, about string, form Form, text string, filter all
 func (b *Bundle) Lacks(host, what string, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	text := problem.Without(host, err)
+	if errors.As(err, new(*problem.Outage)) {
+		if slices.Contains(b.outages, host) {
+			text = "for the same reason"
+		}
+		b.outages = append(b.outages, host)
+	}
 	why := strings.Map(func(r rune) rune { // it may have what a host printed
 		if !unicode.IsPrint(r) {
 			return ' '
 		}
 		return r
-	}, secret.Text(secret.Prose, err.Error()))
+	}, secret.Text(secret.Prose, text))
 	b.Missing = append(b.Missing, Missing{host, what, strings.Join(strings.Fields(why), " ")})
 }
 
