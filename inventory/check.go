@@ -66,7 +66,7 @@ func (c *checker) settings(path string, s Settings) {
 			c.address(places.at(at+".address", at), b.Address)
 		}
 	}
-	if at := places.at(join(path, "ssh")); at != nil && s.Connection == ConnectLocal && !c.anySSH(path) {
+	if at := places.at(join(path, "ssh")); at != nil && s.Connection == ConnectLocal && !c.anySSH(path) && !s.SSH.SudoPassword.IsSet() {
 		c.r.warn(places.keys[join(path, "ssh")], "", "connection: local uses no SSH, so this has no effect")
 	}
 }

@@ -38,14 +38,15 @@ type Server struct {
 // Login describes how to log in to a server's host. If User, Port or IdentityFiles is zero, ~/.ssh/config and the
 // defaults of ssh apply.
 type Login struct {
-	Address        string // address to connect to
-	User           string
-	Port           int
-	IdentityFiles  []string // absolute
-	Bastions       []Bastion
-	KnownHosts     []string // absolute; if empty, the defaults of ssh apply
-	Sudo           *bool    // if nil, sudo is used unless the login is root
-	ConnectTimeout time.Duration
+	Address                string // address to connect to
+	User                   string
+	Port                   int
+	IdentityFiles          []string // absolute
+	Bastions               []Bastion
+	KnownHosts             []string // absolute; if empty, the defaults of ssh apply
+	Sudo                   *bool    // if nil, sudo is used unless the login is root
+	ConnectTimeout         time.Duration
+	Password, SudoPassword Secret // zero if they are typed
 }
 
 // Machine identifies the host that a server runs on. Servers on the same host have the same value.
@@ -197,7 +198,15 @@ func (s *resolver) login(i int, h Host, ssh SSH) Login {
 	for b := range bastions {
 		bastions[b].IdentityFiles = s.localFiles(s.at(i, "ssh.bastions"), bastions[b].IdentityFiles)
 	}
+	password := func(key string, own, all Secret) Secret {
+		if own.IsSet() {
+			return s.secret(join(hostPath(i), key), own)
+		}
+		return s.secret(key, all)
+	}
 	return Login{
+		Password:       password("ssh.password", h.SSH.Password, s.inv.SSH.Password),
+		SudoPassword:   password("ssh.sudoPassword", h.SSH.SudoPassword, s.inv.SSH.SudoPassword),
 		Address:        cmp.Or(h.SSH.Address, h.Address),
 		User:           ssh.User,
 		Port:           ssh.Port,

@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/internal/limit"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/pkg/textfile"
 )
@@ -38,6 +39,20 @@ var readOnce = struct {
 func (a Auth) Withhold() {
 	for _, s := range a.Secrets() {
 		secret.Withhold(s.Env)
+	}
+}
+
+// Secrets returns the references to all passwords that zkctl uses for a server: those of auth, of SSH and of sudo.
+func (s Server) Secrets() []Secret {
+	return append(s.Auth.Secrets(), lists.Filter([]Secret{s.SSH.Password, s.SSH.SudoPassword}, Secret.IsSet)...)
+}
+
+// Withhold is [Auth.Withhold] for all passwords of an inventory.
+func (inv *Inventory) Withhold() {
+	inv.Auth.Withhold()
+	for _, ssh := range append(lists.Map(inv.Hosts, func(h Host) SSH { return h.SSH }), inv.SSH) {
+		secret.Withhold(ssh.Password.Env)
+		secret.Withhold(ssh.SudoPassword.Env)
 	}
 }
 
@@ -152,6 +167,14 @@ func markSecrets(root *node) {
 			refs = append(refs, u.get("password"), u.get("previousPassword"))
 		}
 	}
+	logins := []*node{root.get("ssh")}
+	if hosts := root.get("hosts"); hosts != nil {
+		logins = append(logins, lists.Map(hosts.items, func(h *node) *node { return h.get("ssh") })...)
+	}
+	for _, ssh := range logins {
+		refs = append(refs, ssh.get("password"), ssh.get("sudoPassword"))
+		hideMisspelled(ssh, "password", "sudoPassword")
+	}
 	hideUnknown(auth.get("servers"), "password", "kerberos")
 	hideUnknown(auth.get("login"), "user", "password", "service", "principal", "keytab")
 	for _, choice := range []*node{auth.get("servers"), auth.get("login")} { // their keys exclude each other
@@ -200,6 +223,18 @@ func hideUnknown(n *node, known ...string) {
 	}
 	for _, p := range n.pairs {
 		if !slices.Contains(known, p.key.text) && p.value.kind == scalar {
+			n.src.hidden = append(n.src.hidden, p.value.line)
+		}
+	}
+}
+
+// hideMisspelled keeps messages from showing the strings under keys that resemble those of passwords.
+func hideMisspelled(n *node, keys ...string) {
+	if n == nil {
+		return
+	}
+	for _, p := range n.pairs {
+		if like := closest(p.key.text, keys); like != "" && like != p.key.text && p.value.kind == scalar {
 			n.src.hidden = append(n.src.hidden, p.value.line)
 		}
 	}

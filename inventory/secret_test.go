@@ -52,3 +52,32 @@ func TestHarmlessTextBesidePasswordsIsShown(t *testing.T) {
 		}
 	}
 }
+
+func TestPasswordsOfSSH(t *testing.T) {
+	parse := func(text string) (*Inventory, error) {
+		return Parse(Options{AllowUnset: true}, Source{Name: "hosts.yaml", Dir: "/inv", Text: []byte(text)})
+	}
+	inv, err := parse(`ssh: {sudoPassword: {file: sudo}, password: "${LOGIN}"}
+hosts:
+  - {address: a}
+  - {address: b, ssh: {sudoPassword: {command: "pass ${B}"}}}
+  - {address: c, ssh: {sudoPassword: {file: "${UNSET}"}}}
+`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	servers, err := inv.Resolve(nil)
+	if err != nil || inv.Need("ssh") != nil {
+		t.Fatal(err, inv.Need("ssh"))
+	}
+	for i, want := range []Secret{{File: "/inv/sudo"}, {Command: "pass ${B}", Dir: "/inv"}} {
+		if got := servers[i].SSH; got.SudoPassword != want || got.Password != (Secret{Env: "LOGIN"}) {
+			t.Errorf("host %d has %#v", i, got)
+		}
+	}
+	for _, text := range []string{"ssh: {sudoPassword: hush}", "ssh:\n  password: hush", "ssh:\n  sudoPasword: hush", "ssh:\n  sudoPassword:\n    - hush"} {
+		if _, err := parse("hosts: [{address: a}]\n" + text); err == nil || strings.Contains(err.Error(), "hush") {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

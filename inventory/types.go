@@ -165,6 +165,14 @@ type SSH struct {
 	// root.
 	Sudo *bool `yaml:"sudo,omitempty"`
 
+	// SudoPassword tells where the user's password for sudo is. Default: $ZKCTL_SUDO_PASSWORD, or else password, or else
+	// zkctl asks on the terminal.
+	SudoPassword Secret `yaml:"sudoPassword,omitempty"`
+
+	// Password tells where the user's password for the login is, if the host accepts no key. Default: zkctl asks on the
+	// terminal.
+	Password Secret `yaml:"password,omitempty"`
+
 	// ConnectTimeout is the time limit for the connection and the login, such as 10s. Default: ConnectTimeout in
 	// the ssh config, or else 10s.
 	ConnectTimeout Duration `yaml:"connectTimeout,omitempty"`
@@ -334,7 +342,7 @@ type Secret struct {
 	// directory. The shell replaces the variables in it.
 	Command string `yaml:"command,omitempty"`
 
-	// Dir is the directory in which Command runs. It is set in [Server.Auth].
+	// Dir is the directory in which Command runs. It is set in a [Server].
 	Dir string `yaml:"-" json:"-"`
 }
 

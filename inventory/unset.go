@@ -21,7 +21,7 @@ type unsetValue struct {
 type unsetValues []unsetValue
 
 // Need returns an [*Error] if a value in one of the sections is missing: see [Options].AllowUnset. A section is a key such
-// as ssh or auth.login, with all keys below it. The secrets under config, backup.copy and the names of files under auth are instead in
+// as ssh or auth.login, with all keys below it. The secrets under config, backup.copy and the names of files under auth and ssh are instead in
 // the section "secrets", as in secrets.auth.login. Without arguments, all values are needed.
 func (inv *Inventory) Need(sections ...string) error { return inv.unset.need(sections) }
 
@@ -55,9 +55,9 @@ func (list unsetValues) need(sections []string) error {
 // isBelow reports whether key is section, or a key below it.
 func isBelow(key, section string) bool { return strings.HasPrefix(key+".", section+".") }
 
-// isAuthFile reports whether a key under auth names a file on this machine.
+// isAuthFile reports whether a key under auth or ssh names a secret file on this machine.
 func isAuthFile(key string) bool {
-	return isBelow(key, "auth") && (strings.HasSuffix(key, ".file") || strings.HasSuffix(key, ".keytab") || key == "auth.kerberos.config")
+	return (isBelow(key, "auth") || isBelow(key, "ssh")) && (strings.HasSuffix(key, ".file") || strings.HasSuffix(key, ".keytab") || key == "auth.kerberos.config")
 }
 
 // mayBeUnset reports whether the servers can be named and reached without the value of a key.

@@ -158,7 +158,7 @@ func ReadLocal(servers []inventory.Server) []string {
 	var files []string
 	for _, v := range servers {
 		files = append(files, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.Key, v.TLS.KeyPasswordFile)
-		for _, s := range v.Auth.Secrets() {
+		for _, s := range v.Secrets() {
 			files = append(files, s.File)
 		}
 		if own := v.TLS.Servers; v.TLS.IsOwn() {

@@ -49,7 +49,7 @@ func Adopt(ctx context.Context, opts AdoptOptions) (Adopted, error) {
 		}
 	}()
 	search := adopt.Options{Config: opts.Config, Connect: func(ctx context.Context, l adopt.Login) (adopt.Machine, error) {
-		host := transport.Local(l.Name, opts.Connector.Prompter)
+		host := opts.Connector.Dialer.Local(transport.Target{Name: l.Name}, opts.Connector.Prompter)
 		if !l.Local {
 			defer events.Quietly(PhaseConnect, l.Name, "connect")()
 			var err error

@@ -179,7 +179,7 @@ func (c Connector) Connect(ctx context.Context, s inventory.Server, name string)
 		return nil, err
 	}
 	if s.Connection == inventory.ConnectLocal {
-		host := transport.Local(name, c.Prompter)
+		host := c.Dialer.Local(loginTarget(s, name), c.Prompter)
 		if s.SSH.Sudo != nil && *s.SSH.Sudo {
 			return host.Root(ctx)
 		}
@@ -201,6 +201,12 @@ func loginTarget(s inventory.Server, name string) transport.Target {
 	l := s.SSH
 	t := transport.Target{Name: name, Address: l.Address, User: l.User, Port: l.Port,
 		IdentityFiles: l.IdentityFiles, KnownHosts: l.KnownHosts, ConnectTimeout: l.ConnectTimeout}
+	if l.Password.IsSet() {
+		t.Password = &transport.Password{From: "ssh.password", Read: l.Password.Read}
+	}
+	if l.SudoPassword.IsSet() {
+		t.SudoPassword = &transport.Password{From: "ssh.sudoPassword", Read: l.SudoPassword.Read}
+	}
 	for _, b := range l.Bastions {
 		t.Bastions = append(t.Bastions, transport.Target{Address: b.Address, User: b.User, Port: b.Port,
 			IdentityFiles: b.IdentityFiles, KnownHosts: l.KnownHosts, ConnectTimeout: l.ConnectTimeout})

@@ -36,6 +36,8 @@ func variables() []variableGroup {
 			{"KRB5CCNAME", "the file with the tickets of `kinit`"},
 			{"JAVA_HOME", "set in `apache.start` by `zkctl adopt`, if Apache's server runs with a Java outside the usual places"},
 			{"CLASSPATH", "read from the process of Apache's server. `zkctl migrate --back` checks that its files still exist"},
+			{"ZKCTL_SUDO_PASSWORD", "the [password for sudo](../security.md#passwords-for-sudo-and-ssh), unless the inventory has `ssh.sudoPassword`; the commands that zkctl runs do not get it"},
+			{"ZKCTL_SUDO_PASSWORD_FILE", "a file with that password. It overrides `ZKCTL_SUDO_PASSWORD`"},
 			{"SSH_AUTH_SOCK", "the socket of ssh-agent"},
 			{"SHELL", "runs `ProxyCommand` and `Match exec` of the SSH configuration"},
 		}},

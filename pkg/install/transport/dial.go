@@ -35,6 +35,8 @@ type Options struct {
 	KeepAlive      time.Duration // interval of keepalive requests; default 5 s
 	Patience       time.Duration // how long to wait for the answer to one; default 15 s
 
+	SudoPassword *Password // for targets without one; nil to ask the Prompter
+
 	Logger *slog.Logger // for debug messages; may be nil
 }
 
@@ -48,6 +50,8 @@ type Target struct {
 	KnownHosts     []string      // used instead of all other files; ~ is Options.Home
 	Bastions       []Target      // jump hosts, nearest first; nil for ProxyJump of the config; empty for none
 	ConnectTimeout time.Duration // for this host
+	Password       *Password     // for the login, and for sudo if there is no other; nil to ask the Prompter
+	SudoPassword   *Password     // nil for that of the Options
 }
 
 // A Dialer connects to hosts over SSH. Hosts behind the same bastion share the connection to it. It is safe for
@@ -56,6 +60,7 @@ type Dialer struct {
 	opts     Options
 	accepted sync.Map     // the first key that was accepted for the name of a host, even if it was not written to a file
 	agent    sync.RWMutex // held while an agent signs
+	trials   trials
 
 	mu       sync.Mutex
 	bastions map[string]*onDemand
@@ -99,7 +104,21 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (Host, error) {
 	name := hops[len(hops)-1].on
 	e := &engine{host: name, starter: conn, keeper: newKeeper(conn.crowded)}
 	return &machine{name: name, engine: e, store: &shellStore{engine: e, upload: conn.upload, log: d.opts.Logger}, log: d.opts.Logger,
-		ask: d.opts.Prompter, close: conn.Close, dial: conn.forward}, nil
+		ask: d.opts.Prompter, password: d.sudoPassword(t), trials: &d.trials, close: conn.Close, dial: conn.forward}, nil
+}
+
+func (d *Dialer) sudoPassword(t Target) *Password {
+	return cmp.Or(t.SudoPassword, d.opts.SudoPassword, t.Password)
+}
+
+// Local is [Local] with the name and the password for sudo of a target, and with the log of the Dialer. d may be nil.
+func (d *Dialer) Local(t Target, ask Prompter) Host {
+	if d == nil {
+		d = NewDialer(Options{})
+	}
+	m := Local(t.Name, ask).(*machine)
+	m.log, m.password, m.trials = d.opts.Logger, d.sudoPassword(t), &d.trials
+	return m
 }
 
 // connect connects through the hops. The connections to all but the last are shared.
@@ -160,8 +179,14 @@ func (h *hop) dial(ctx context.Context) (net.Conn, error) {
 // logIn opens an SSH connection and logs in. Hosts limit the time for a login (LoginGraceTime of sshd), and the user
 // may need longer when many hosts ask for a password. In that case logIn connects again and uses the answers given so
 // far.
-func (d *Dialer) logIn(ctx context.Context, h *hop, open func(context.Context) (net.Conn, error)) (*connection, error) {
-	kept := &answers{prompter: d.opts.Prompter}
+func (d *Dialer) logIn(ctx context.Context, h *hop, open func(context.Context) (net.Conn, error)) (_ *connection, err error) {
+	prompter, end := d.trials.prompter(h.password, LoginPassword, d.opts.Prompter)
+	defer func() {
+		if failed := end(err); failed != nil {
+			err = failed.problem("log in to", h.on, fmt.Errorf("%w for %s", ErrAuth, h.user))
+		}
+	}()
+	kept := &answers{prompter: prompter}
 	learned := false
 	for late := 0; ; {
 		conn, err := d.attempt(ctx, h, open, kept)
@@ -250,7 +275,7 @@ func (d *Dialer) handshake(ctx context.Context, conn *watchedConn, h *hop, clock
 		return nil, &problem.Problem{Op: "connect", On: h.on, Err: err}
 	}
 	l := &login{ctx: ctx, hop: h, conn: conn, clock: clock, turn: &d.agent}
-	if d.opts.Prompter != nil {
+	if kept.prompter != nil {
 		l.prompter = pausing{prompter: kept, clock: clock}
 	}
 	var keyErr error

@@ -148,7 +148,7 @@ func (d *dialog) explain(status exitStatus, res Result) error {
 	case has("sudo: not found", "sudo: command not found") || status.code == 127 && d.passwords+d.others == 0:
 		p.Err, p.Do = ErrSudoMissing, "install sudo on the host, or log in as root"
 	case d.failed != nil:
-		p.Err, p.Do = fmt.Errorf("%w: %w", ErrSudoPassword, d.failed), "run zkctl on a terminal, or give the user NOPASSWD in sudoers"
+		p.Err, p.Do = fmt.Errorf("%w: %w", ErrSudoPassword, d.failed), "run zkctl on a terminal, set ssh.sudoPassword in the inventory or $ZKCTL_SUDO_PASSWORD, or give the user NOPASSWD in sudoers"
 	case d.others > 0:
 		p.Err, p.Do = fmt.Errorf("%w: an answer of %s was refused", ErrSudoPassword, user), "try again with the right password and a new code"
 	case d.passwords > 0:

@@ -20,6 +20,7 @@ import (
 type hop struct {
 	on             string // for messages
 	user           string
+	password       *Password // may be nil
 	host, port     string
 	network        string        // tcp, tcp4 or tcp6
 	bind           string        // local address; empty for any
@@ -57,7 +58,7 @@ func (h *hop) String() string {
 
 // settle resolves the settings of a hop from the target, the ssh config and the defaults.
 func (d *Dialer) settle(t Target, q configQuery, cfg clientConfig) (*hop, error) {
-	h := &hop{on: t.Name, host: cfg.host, port: strconv.Itoa(t.Port), timeout: t.ConnectTimeout, bind: cfg.get("bindaddress"), unused: cfg.unknown, doubts: cfg.doubts}
+	h := &hop{on: t.Name, password: t.Password, host: cfg.host, port: strconv.Itoa(t.Port), timeout: t.ConnectTimeout, bind: cfg.get("bindaddress"), unused: cfg.unknown, doubts: cfg.doubts}
 	if t.Port == 0 {
 		h.port = cmp.Or(cfg.get("port"), "22")
 	}

@@ -29,6 +29,9 @@ type machine struct {
 	close  func() error
 	dial   func(ctx context.Context, addr string) (net.Conn, error) // connects from the host
 
+	password *Password // for sudo; may be nil
+	trials   *trials   // nil without a password
+
 	early atomic.Pointer[Facts] // see readFacts
 
 	mu   sync.Mutex
@@ -62,9 +65,13 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 		m.root = m
 		return m, nil
 	}
-	su := &sudo{user: facts.User, host: m.name, prompter: m.ask}
+	prompter, end := m.trials.prompter(m.password, SudoPassword, m.ask)
+	su := &sudo{user: facts.User, host: m.name, prompter: prompter}
 	e := &engine{host: m.name, starter: m.engine.starter, sudo: su}
 	kept, err := startRootShell(ctx, e)
+	if failed := end(err); failed != nil {
+		err = failed.problem("become root with sudo on", m.name, ErrSudoPassword)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -68,6 +68,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 		return ExitOK
 	}
 	secret.Withhold(AuthEnv)
+	secret.Withhold(SudoPasswordEnv)
 	ctx = withInvocation(ctx, args)
 	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
 	if slices.Contains(args, "--") {

@@ -18,6 +18,12 @@ const DefaultInventory = "hosts.yaml"
 // InventoryUsage is the beginning of the help of -i.
 const InventoryUsage = "`FILE` inventory; repeatable (default $" + InventoryEnv
 
+// These environment variables have the password for sudo, or name its file. The inventory overrides them.
+const (
+	SudoPasswordEnv     = "ZKCTL_SUDO_PASSWORD"
+	SudoPasswordFileEnv = "ZKCTL_SUDO_PASSWORD_FILE"
+)
+
 // AuthEnv is the environment variable that has what the file of --auth-file would have.
 const AuthEnv = "ZKCTL_AUTH"
 

@@ -25,6 +25,11 @@ func SSHDialer(env cmdutil.Environment, prompter transport.Prompter, acceptNew b
 		ConfigFiles: []string{filepath.Join(home, ".ssh", "config"), "/etc/ssh/ssh_config"},
 		Prompter:    prompter, AcceptNewHostKeys: acceptNew, Logger: logger,
 	}
+	if file := env.Getenv(cmdutil.SudoPasswordFileEnv); file != "" {
+		opts.SudoPassword = &transport.Password{From: "$" + cmdutil.SudoPasswordFileEnv, Read: inventory.Secret{File: file}.Read}
+	} else if env.Getenv(cmdutil.SudoPasswordEnv) != "" {
+		opts.SudoPassword = &transport.Password{From: "$" + cmdutil.SudoPasswordEnv, Read: inventory.Secret{Env: cmdutil.SudoPasswordEnv}.Read}
+	}
 	if u, err := user.Current(); err == nil {
 		opts.LocalUser = u.Username
 	}

@@ -260,7 +260,7 @@ func load(env cmdutil.Environment, opts inventory.Options, paths []string) (*inv
 	if err != nil {
 		return nil, nil, err
 	}
-	inv.Auth.Withhold()
+	inv.Withhold()
 	servers, err := inv.Resolve(nil)
 	if err != nil {
 		return nil, nil, err

@@ -34,7 +34,8 @@ func AdoptCommand(env cmdutil.Environment) *cli.Command {
 		Description: "It finds all members from one host, reads their processes, and changes nothing there. Secrets are not printed. " +
 			"If the servers only accept TLS, it writes their certificates to ~/.zkctl/tls, with the key of one if clients need that. " +
 			"Name more hosts if SSH does not reach them by their addresses in the member list. " +
-			"The login uses ~/.ssh/config, and sudo unless the user is root. localhost stands for this machine, without SSH.",
+			"The login uses ~/.ssh/config, and sudo unless the user is root; $ZKCTL_SUDO_PASSWORD may have its password. " +
+			"localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "`FILE` zoo.cfg on the host, if it has several ensembles", Destination: &o.config},
 			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for the login", Destination: &o.identity, TakesFile: true},

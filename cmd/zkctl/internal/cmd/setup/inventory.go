@@ -95,7 +95,7 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 	}
 }
 
-// checkSecrets returns an error for each password or file under auth that cannot be read. It runs no command and reads no pipe.
+// checkSecrets returns an error for each password, and each file under auth, that cannot be read. It runs no command and reads no pipe.
 func checkSecrets(ctx context.Context, servers []inventory.Server) error {
 	var errs []error
 	add := func(err error) {
@@ -103,7 +103,7 @@ func checkSecrets(ctx context.Context, servers []inventory.Server) error {
 			errs = append(errs, err)
 		}
 	}
-	for _, s := range servers[0].Auth.Secrets() {
+	for _, s := range lists.Unique(lists.Flat(servers, inventory.Server.Secrets)) {
 		if info, err := os.Stat(s.File); s.Command == "" && (err != nil || info.Mode().IsRegular() || info.IsDir()) {
 			_, err := s.Read(ctx)
 			add(err)

@@ -33,7 +33,7 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "pull", Usage: "print the inventory that was applied to a host", ArgsUsage: "[USER@]HOST[:PORT]",
 		Description: "Every host of an ensemble has its inventory, without comments. Secrets are replaced by " +
-			"environment variables. The login uses ~/.ssh/config, and sudo unless the user is root. " +
+			"environment variables. The login uses ~/.ssh/config, and sudo unless the user is root; $ZKCTL_SUDO_PASSWORD may have its password. " +
 			"localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "ensemble", Usage: "`NAME` or id, if the host has several ensembles", Destination: &o.ensemble},
@@ -67,7 +67,7 @@ func (o *pullOptions) pull(ctx context.Context, target transport.Target) (instal
 	if target.Name = target.Address; o.identity != "" {
 		target.IdentityFiles = []string{o.identity}
 	}
-	host := transport.Local("this machine", console.Prompter(false))
+	host := dialer.Local(transport.Target{Name: "this machine"}, console.Prompter(false))
 	if !isHere(target) {
 		var err error
 		if host, err = dialer.Dial(ctx, target); err != nil {

@@ -284,7 +284,7 @@ func secretFiles(servers []inventory.Server) []string {
 	for _, v := range servers {
 		files = append(files, v.Auth.Kerberos.Keytab, v.Auth.Login.Keytab, v.TLS.KeyPasswordFile, v.TLS.Servers.KeyPasswordFile)
 		files = append(files, cmp.Or(v.TLS.Key, v.TLS.Cert), cmp.Or(v.TLS.Servers.Key, v.TLS.Servers.Cert)) // the key may be in the certificate's file
-		files = append(files, lists.Map(v.Auth.Secrets(), func(s inventory.Secret) string { return s.File })...)
+		files = append(files, lists.Map(v.Secrets(), func(s inventory.Secret) string { return s.File })...)
 		if v.TLS.IsManaged() {
 			files = append(files, filepath.Join(v.TLS.AuthorityDir(), authority.KeyFile), filepath.Join(v.TLS.AuthorityDir(), authority.OperatorFile))
 		}

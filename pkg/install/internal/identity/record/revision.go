@@ -84,10 +84,14 @@ func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventor
 	return r, nil
 }
 
-// portable returns a copy of an inventory that means the same in any directory.
+// portable returns a copy of an inventory that means the same in any directory. It lacks the operator's own passwords.
 func portable(inv *inventory.Inventory, servers []inventory.Server) inventory.Inventory {
 	out := *inv
 	out.Hosts = slices.Clone(inv.Hosts)
+	out.SSH.Password, out.SSH.SudoPassword = inventory.Secret{}, inventory.Secret{}
+	for i := range out.Hosts {
+		out.Hosts[i].SSH.Password, out.Hosts[i].SSH.SudoPassword = inventory.Secret{}, inventory.Secret{}
+	}
 	if isRelative(out.Paths) || slices.ContainsFunc(out.Hosts, func(h inventory.Host) bool { return isRelative(h.Paths) }) {
 		out.Paths = inventory.Paths{}
 		for i := range out.Hosts {
