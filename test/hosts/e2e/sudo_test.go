@@ -13,7 +13,7 @@ import (
 // In a pipeline nobody can type the passwords for sudo and SSH.
 func TestStoredPasswords(t *testing.T) {
 	const user, password = testbed.SudoPasswordUser, testbed.SudoPasswordPassword
-	w := bootHosts(t, testbed.Plain, 1)
+	w := bootHosts(t, testbed.Plain, 1).scene(t)
 	with := func(keys string) string { return w.inventory(t, inventorySpec{ssh: "user: " + user + ", " + keys}) }
 	repository := t.TempDir()
 	testutil.Run(t, exec.Command("git", "init", "-q", repository))
