@@ -17,6 +17,8 @@ packages=(
   krb5-kdc krb5-admin-server krb5-user python3-kerberos
   # logins with other shells, and with one-time codes for sudo
   csh tcsh libpam-google-authenticator
+  # hosts with other tools; the package replaces none of this machine's
+  busybox
   # encrypted keys
   openssl:openssl
   # the alert rules
@@ -28,7 +30,7 @@ packages=(
   # the manual pages
   groff:groff-base
 )
-[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server patroni postgresql ufw busybox) # applications, and other hosts
+[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server patroni postgresql ufw libpam0g-dev) # applications, a firewall, and the build of sudo-rs
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
 for p in "${packages[@]}"; do

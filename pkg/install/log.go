@@ -70,6 +70,9 @@ type LogPart struct {
 	Zone *time.Location // of times that have no zone, as in the log of Apache's servers
 }
 
+// searchPatience limits a search in large logs, which prints nothing before its end.
+const searchPatience = 15 * time.Minute
+
 // logScript prints the offset of the host's time zone, and then the last $3 lines that were logged since $2, in seconds
 // of the Unix epoch, or the last ones if $2 is empty. $4 is the name of the current log file in the directory $1, and the
 // remaining arguments are patterns for the names of the others. Lines without a time belong to the line before them.
@@ -118,7 +121,7 @@ func ReadLog(ctx context.Context, host transport.Host, name string, src LogSourc
 		epoch = strconv.FormatInt(from.Add(-time.Hour).Unix(), 10)
 	}
 	argv := append(transport.Script("read the log", logScript, path.Dir(src.File), epoch, strconv.Itoa(lines)), src.Patterns()...)
-	res, err := host.Run(ctx, transport.Command{Argv: argv, Reads: true})
+	res, err := host.Run(ctx, transport.Command{Argv: argv, Reads: true, Patience: searchPatience})
 	if err != nil {
 		return LogPart{}, &problem.Problem{Op: "read " + src.File + " on", On: name, Err: driver.LastWords(err), Do: readable(err)}
 	}
@@ -248,7 +251,7 @@ const journalScript = hostfact.Journal + `journal "$@"`
 // short-iso, which has whole seconds.
 func journal(ctx context.Context, host transport.Host, reads bool, args ...string) ([]byte, error) {
 	run := func(format string) (transport.Result, error) {
-		return host.Run(ctx, transport.Command{Argv: append(transport.Script("read the journal", journalScript, "-o", format), args...), Reads: reads})
+		return host.Run(ctx, transport.Command{Argv: append(transport.Script("read the journal", journalScript, "-o", format), args...), Reads: reads, Patience: searchPatience})
 	}
 	res, err := run("short-unix")
 	if exit, ok := errors.AsType[*transport.ExitError](err); !ok || !bytes.Contains(exit.Stderr, []byte("short-unix")) {

@@ -27,8 +27,9 @@ type connection struct {
 	crowd    func()          // closes crowded
 	worked   atomic.Bool     // the host has opened a session before
 	noSFTP   atomic.Bool     // the host does not accept files over sftp
-	// again opens a second connection to the host. It is used to stop commands if the host allows no more sessions on
-	// this one. It is nil for bastions, on which no commands run.
+	single   atomic.Bool     // a second connection has failed, so commands wait for this one
+	// again opens a second connection to the host. It is used if the host allows no more sessions on this one, and
+	// they do not end. It is nil for bastions, on which no commands run.
 	again func(context.Context) (*connection, error)
 
 	lost error // why the connection was lost; nil after Close; valid after gone is closed
@@ -144,6 +145,6 @@ func (o *onDemand) close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.conn != nil {
-		o.conn.end(nil)
+		_ = o.conn.Close()
 	}
 }

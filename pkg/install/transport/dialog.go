@@ -57,6 +57,9 @@ func (d *dialog) next(said []byte, idle bool) (prompt, bool) {
 	}
 	dealt, fresh := said[:d.read], said[d.read:]
 	if before, _, ok := bytes.Cut(fresh, []byte(promptOf(d.mark))); ok {
+		if bytes.HasSuffix(before, []byte("[sudo: ")) {
+			return d.framed(said, len(before)+len(promptOf(d.mark)), idle)
+		}
 		d.read += len(before) + len(promptOf(d.mark))
 		if len(before) == 0 && bytes.HasSuffix(dealt, []byte(promptOf(d.mark))) {
 			// If the password had been wrong, sudo would have printed a message. So this is another question. With
@@ -71,6 +74,17 @@ func (d *dialog) next(said []byte, idle bool) (prompt, bool) {
 	}
 	d.read = len(said)
 	return prompt{password: onlyPassword(string(last)), text: question(string(fresh))}, true
+}
+
+// framed is next for sudo-rs, which asks "[sudo: PROMPT] QUESTION" with the question of PAM. The prompt ends n bytes into
+// the fresh output.
+func (d *dialog) framed(said []byte, n int, idle bool) (prompt, bool) {
+	text := strings.TrimPrefix(string(said[d.read+n:]), "]")
+	if !idle && !strings.HasSuffix(text, ": ") {
+		return prompt{}, false
+	}
+	d.read = len(said)
+	return prompt{password: onlyPassword(text), text: question(text)}, true
 }
 
 // question formats sudo's output before a question as one line. It may include a list of choices.
@@ -143,7 +157,7 @@ func (d *dialog) explain(status exitStatus, res Result) error {
 	switch {
 	case has("must have a tty", "a terminal is required", "no tty present"):
 		p.Err, p.Do = ErrSudoTerminal, fmt.Sprintf("add \"Defaults:%s !requiretty\" with visudo", user)
-	case has("not in the sudoers file", "not allowed to execute", "not allowed to run sudo", "may not run sudo"):
+	case has("not in the sudoers file", "not allowed to execute", "not allowed to run sudo", "may not run sudo", "I'm afraid I can't do that"):
 		p.Err, p.Do = fmt.Errorf("%w: %s", ErrSudoDenied, user), "log in as root, or allow the user to run all commands in sudoers"
 	case has("sudo: not found", "sudo: command not found") || status.code == 127 && d.passwords+d.others == 0:
 		p.Err, p.Do = ErrSudoMissing, "install sudo on the host, or log in as root"

@@ -106,6 +106,8 @@ func TestDialog(t *testing.T) {
 		{begins + "#3) With great power comes great responsibility.\n\nYubikey PIN: |" + asks + "|", []prompt{{text: "Yubikey PIN"}, {password: true}}},
 		{begins + "Password for ops@EXAMPLE.ORG: |", []prompt{{password: true, text: "Password for ops@EXAMPLE.ORG"}}},
 		{begins + "One-time password (OATH) for `ops': |New password: |", []prompt{{text: "One-time password (OATH) for `ops'"}, {text: "New password"}}},
+		{begins + "[sudo: " + asks + "] Password: |\nsudo: Authentication failed, try again.\n[sudo: " + asks + "] Verification code: |", // sudo-rs
+			[]prompt{{password: true, text: "Password"}, {text: "Verification code"}}},
 		{begins + asks + "|" + asks + "|", []prompt{{password: true}, {text: "what sudo asks for after the password"}}},
 	}
 	for _, tt := range tests {

@@ -10,7 +10,7 @@
 //	host.go       the interface Host
 //	engine.go     runs commands, on this machine, over SSH and with sudo
 //	shell.go      accesses files with scripts for /bin/sh, so that it works with sudo
-//	keptshell.go  runs short commands concurrently in one session, with one round trip each
+//	keptshell.go  runs short commands in one shell that stays open, with one round trip each
 //	sessions.go   distributes the few SSH sessions that a host allows
 //	dialog.go     answers the questions that sudo asks before a command
 //	rootshell.go  runs commands as root if sudo asks for one-time codes

@@ -28,10 +28,37 @@ const (
 	killLimit = 10 * time.Second // limit for stopping a command
 )
 
+// The defaults of [Command.Patience].
+const (
+	readPatience  = 90 * time.Second
+	briefPatience = time.Hour
+	longPatience  = 24 * time.Hour
+)
+
+func (c Command) patience() time.Duration {
+	switch {
+	case c.Patience > 0:
+		return c.Patience
+	case c.Reads && c.Stdout == nil:
+		return readPatience
+	case c.Brief:
+		return briefPatience
+	}
+	return longPatience
+}
+
+// ifSilent returns the remedy if a command has run out of patience.
+func ifSilent(cause error) string {
+	if _, ok := errors.AsType[errTimeout](cause); !ok {
+		return ""
+	}
+	return "log in to the host, and look for a disk, a mount or a name server that does not answer"
+}
+
 // A starter starts scripts on a host.
 type starter interface {
-	// start runs a script with /bin/sh. Urgent scripts do not wait until others have ended.
-	start(ctx context.Context, script string, urgent bool) (*process, error)
+	// start runs a script with /bin/sh.
+	start(ctx context.Context, script string, r rank) (*process, error)
 }
 
 // A process is a running script.
@@ -59,11 +86,13 @@ type engine struct {
 	keeper  *keeper // nil if each command has its own process
 }
 
-// run runs cmd until it ends. It stops the command if ctx ends first.
+// run runs cmd until it ends. It stops the command if ctx ends first, or if it is silent for too long.
 func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 	if err := cmp.Or(checkCommand(cmd), ctx.Err()); err != nil {
 		return Result{}, e.problem(cmd, err, "")
 	}
+	ctx, cmd.clock = newStopwatch(ctx, cmd.patience())
+	defer cmd.clock.close()
 	if res, err := e.keeper.run(ctx, e, cmd); !errors.Is(err, errOwnSession) {
 		return res, err
 	}
@@ -78,9 +107,9 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 			}
 		}
 	}
-	r, p, err := e.begin(ctx, cmd, false, hear)
+	r, p, err := e.begin(ctx, cmd, cmd.rank(), hear, nil)
 	if err != nil {
-		return Result{}, e.problem(cmd, err, "")
+		return Result{}, e.problem(cmd, err, ifSilent(err))
 	}
 	defer p.hangup()
 	status, err := r.wait(ctx, p)
@@ -104,9 +133,9 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 // stopped returns the error of a command whose context has ended.
 func (e *engine) stopped(cmd Command, cause, stopErr error) error {
 	if stopErr != nil {
-		return e.problem(cmd, fmt.Errorf("%w; the command may still run on the host: %w", cause, stopErr), "")
+		return e.problem(cmd, fmt.Errorf("%w; the command may still run on the host: %w", cause, stopErr), ifSilent(cause))
 	}
-	return e.problem(cmd, fmt.Errorf("stopped: %w", cause), "")
+	return e.problem(cmd, fmt.Errorf("stopped: %w", cause), ifSilent(cause))
 }
 
 const runAgain = "run the command again; it continues where this one ended"
@@ -151,10 +180,10 @@ func (e *engine) stop(ctx context.Context, group string) error {
 	if group == "" || group == "0" || group == "1" {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithValue(context.WithoutCancel(ctx), stopping{}, true), killLimit)
-	defer cancel()
 	cmd := shell("stop the command", "g="+group+"; "+stopScript)
-	r, p, err := e.begin(ctx, cmd, true, nil)
+	ctx, cmd.clock = newStopwatch(context.WithValue(context.WithoutCancel(ctx), unattended{}, true), killLimit)
+	defer cmd.clock.close()
+	r, p, err := e.begin(ctx, cmd, urgent, nil, nil)
 	if err != nil {
 		return err
 	}
@@ -167,13 +196,13 @@ func (e *engine) stop(ctx context.Context, group string) error {
 	return err
 }
 
-// stopping is the context key that marks the calls of stop.
-type stopping struct{}
+// unattended is the context key that marks the calls of stop, and the login of a second connection.
+type unattended struct{}
 
-// mayAsk reports whether the user may be asked q. While a command is being stopped, the user is not asked for a
+// mayAsk reports whether the user may be asked q. In an unattended call, the user is not asked for a
 // one-time code. Passwords are known by then.
 func mayAsk(ctx context.Context, q Question) bool {
-	return q.Kind != Challenge || ctx.Value(stopping{}) == nil
+	return q.Kind != Challenge || ctx.Value(unattended{}) == nil
 }
 
 func checkCommand(cmd Command) error {
@@ -203,24 +232,31 @@ func shell(op, script string, args ...string) Command {
 	return Command{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...), op: op, Brief: true}
 }
 
-const searchPath = `PATH=$PATH:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin; export PATH; `
+// reader is [shell] for a script that changes nothing.
+func reader(op, script string, args ...string) Command {
+	cmd := shell(op, script, args...)
+	cmd.Reads = true
+	return cmd
+}
+
+const searchPath = `PATH=$PATH:` + systemPath + `; export PATH; `
 
 // script returns the script for a command: see the comment at the top of this file.
 func (e *engine) script(cmd Command, mark string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `read -r a b c d g e </proc/$$/stat; printf '%%s %%s\n' %s "$g"; printf '%%s\n' %[1]s >&2; `, mark)
 	b.WriteString(`umask 022; ` + searchPath + `LC_ALL=C; LANG=C; export LC_ALL LANG; `)
-	script := b.String() + cmd.line("")
+	script := b.String() + cmd.line()
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +
-			` >&2; ` + lookFor("sudo") + `exec sudo -H -S -- /bin/sh -c ` + Quote(script)
+			` >&2; ` + lookFor("sudo") + `exec sudo -H -S -- /bin/sh -c ` + QuoteAll(cleanShell(), "sh", script)
 	}
 	return script
 }
 
-// line returns shell commands that replace the shell with the command. prefix precedes the program.
-func (c Command) line(prefix string) string {
+// line returns shell commands that replace the shell with the command.
+func (c Command) line() string {
 	var b strings.Builder
 	for _, k := range slices.Sorted(maps.Keys(c.Env)) {
 		fmt.Fprintf(&b, "%s=%s; export %[1]s; ", k, Quote(c.Env[k]))
@@ -228,7 +264,7 @@ func (c Command) line(prefix string) string {
 	if c.Dir != "" {
 		fmt.Fprintf(&b, "cd -- %s || exit 1; ", Quote(c.Dir))
 	}
-	return b.String() + lookFor(c.Argv[0]) + "exec " + prefix + QuoteAll(c.Argv...)
+	return b.String() + lookFor(c.Argv[0]) + "exec " + QuoteAll(c.Argv...)
 }
 
 // lookFor returns shell commands that exit with status 127 unless a program is in PATH. The exec of dash reports a missing
@@ -245,6 +281,7 @@ func newMark() string { return "zkctl-" + rand.Text() }
 // running reads the outputs of a process, writes its input, and detects when its script starts.
 type running struct {
 	mark           string
+	clock          *stopwatch
 	stdout, stderr output
 	ended          chan struct{} // closed at the end of both outputs
 	started        chan struct{} // closed after the mark was read from standard output
@@ -253,13 +290,15 @@ type running struct {
 	asked          chan prompt // questions of sudo
 }
 
-// begin starts a command, and the goroutines for its pipes. They end when the pipes are closed. hear may be nil.
-func (e *engine) begin(ctx context.Context, cmd Command, urgent bool, hear func([]byte)) (*running, *process, error) {
-	r := &running{mark: newMark(), stdout: output{to: hear}, started: make(chan struct{}), ended: make(chan struct{}), asked: make(chan prompt, 1)}
+// begin starts a command, and the goroutines for its pipes. They end when the pipes are closed. The receivers of the
+// outputs may be nil.
+func (e *engine) begin(ctx context.Context, cmd Command, rank rank, hear, hearErr func([]byte)) (*running, *process, error) {
+	r := &running{mark: newMark(), clock: cmd.clock, stdout: output{to: hear, clock: cmd.clock}, stderr: output{to: hearErr, clock: cmd.clock},
+		started: make(chan struct{}), ended: make(chan struct{}), asked: make(chan prompt, 1)}
 	if e.sudo != nil {
 		r.dialog = &dialog{sudo: e.sudo, mark: r.mark}
 	}
-	p, err := e.starter.start(ctx, e.script(cmd, r.mark), urgent)
+	p, err := e.starter.start(ctx, e.script(cmd, r.mark), rank)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -278,11 +317,13 @@ func (r *running) feed(ctx context.Context, to io.WriteCloser, stdin io.Reader) 
 		select {
 		case <-r.started:
 			if stdin != nil {
-				_, _ = io.Copy(to, stdin) // a command may end before it has read everything
+				_, _ = io.Copy(to, r.clock.watch(stdin)) // a command may end before it has read everything
 			}
 			return
 		case q := <-r.asked:
+			resume := r.clock.pause()
 			answer, err := r.dialog.answer(ctx, q)
+			resume()
 			if err != nil {
 				return // this closes the input, so sudo gives up
 			}
@@ -376,6 +417,7 @@ type output struct {
 	buf   []byte
 	clean bool         // after the mark: buf contains only output of the command
 	to    func([]byte) // receives this output instead of buf; may be nil
+	clock *stopwatch   // restarted by the output of the command
 	steps atomic.Int64 // odd while a chunk is processed
 }
 
@@ -398,6 +440,9 @@ func (o *output) follow(src io.Reader, find func([]byte) []byte) {
 func (o *output) add(b []byte, find func([]byte) []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.clean {
+		defer o.clock.pause()() // the receiver may be slow
+	}
 	if o.clean && o.to != nil {
 		o.to(b)
 		return

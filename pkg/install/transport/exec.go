@@ -21,8 +21,8 @@ import (
 const refusalLimit = 10 * time.Second
 
 // start implements [starter]. Each script has its own session.
-func (c *connection) start(ctx context.Context, script string, urgent bool) (*process, error) {
-	return c.begin(ctx, request{"exec", commandLine(script)}, urgent)
+func (c *connection) start(ctx context.Context, script string, r rank) (*process, error) {
+	return c.begin(ctx, request{"exec", commandLine(script)}, r)
 }
 
 // request is the command line or subsystem that a session is opened for (RFC 4254, section 6.5).
@@ -32,16 +32,27 @@ type request struct {
 }
 
 // begin waits for a free session and sends the request in it.
-func (c *connection) begin(ctx context.Context, want request, urgent bool) (*process, error) {
+func (c *connection) begin(ctx context.Context, want request, r rank) (*process, error) {
 	var alone time.Time // when the host first refused although no other session was about to end
 	for refusals := 0; ; refusals++ {
-		if urgent && c.again != nil && c.sessions.full() {
-			return c.beginElsewhere(ctx, want)
+		if r == urgent && c.again != nil && c.sessions.full() {
+			second, err := c.another(ctx)
+			if err != nil {
+				return nil, fmt.Errorf("the host allows no further session on this connection, and a second connection failed: %w", err)
+			}
+			return second.begin(ctx, want, r)
 		}
-		if err := c.sessions.take(ctx, urgent); err != nil {
+		switch err := c.sessions.take(ctx, r, c.again != nil && !c.single.Load()); {
+		case errors.Is(err, errStalled):
+			if second, err := c.another(ctx); err == nil {
+				return second.begin(ctx, want, r)
+			}
+			c.single.Store(ctx.Err() == nil)
+			continue
+		case err != nil:
 			return nil, err
 		}
-		p, err := c.session(ctx, want, urgent)
+		p, err := c.session(ctx, want, r)
 		var refused *ssh.OpenChannelError
 		if !errors.As(err, &refused) {
 			return p, err
@@ -49,7 +60,7 @@ func (c *connection) begin(ctx context.Context, want request, urgent bool) (*pro
 		c.crowd()
 		// The host may not have processed the end of an earlier session yet. It has done so when its refusal
 		// arrives, so only a second refusal shows that the limit is reached.
-		if c.sessions.giveBack(urgent, refusals > 0) > 0 || refusals == 0 {
+		if c.sessions.giveBack(r, refusals > 0) > 0 || refusals == 0 {
 			continue
 		}
 		if alone.IsZero() {
@@ -67,18 +78,18 @@ func (c *connection) begin(ctx context.Context, want request, urgent bool) (*pro
 	}
 }
 
-// beginElsewhere sends the request over a second connection to the host, which is kept for later requests.
-func (c *connection) beginElsewhere(ctx context.Context, want request) (*process, error) {
-	second, err := c.second.get(func() (*connection, error) {
+// another returns a second connection to the host, which is kept for later requests. The user is not asked for a code.
+func (c *connection) another(ctx context.Context) (*connection, error) {
+	return c.second.get(func() (*connection, error) {
 		if !c.alive() {
 			return nil, c.failure(net.ErrClosed)
 		}
-		return c.again(ctx)
+		second, err := c.again(context.WithValue(ctx, unattended{}, true))
+		if err == nil {
+			second.again = c.again
+		}
+		return second, err
 	})
-	if err != nil {
-		return nil, fmt.Errorf("the host allows no further session on this connection, and a second connection failed: %w", err)
-	}
-	return second.begin(ctx, want, true)
 }
 
 var errRefused = errors.New("the host refused to run a command")
@@ -92,7 +103,7 @@ type opened struct {
 
 // session sends a request in a session that was taken. The session is released when the process is released or if it
 // cannot start. Only if the host refuses to open it, the caller must release it.
-func (c *connection) session(ctx context.Context, want request, urgent bool) (*process, error) {
+func (c *connection) session(ctx context.Context, want request, r rank) (*process, error) {
 	got := make(chan opened, 1)
 	go func() { got <- c.open(want) }()
 	late := make(chan struct{}) // the command may already run, and the caller needs the host's answer to stop it
@@ -101,17 +112,17 @@ func (c *connection) session(ctx context.Context, want request, urgent bool) (*p
 	select {
 	case o = <-got:
 	case <-c.gone: // package ssh may wait forever for an answer on a lost connection
-		go func() { c.discard(<-got, urgent) }()
+		go func() { c.discard(<-got, r) }()
 		return nil, c.failure(net.ErrClosed)
 	case <-late:
-		go func() { c.discard(<-got, urgent) }()
+		go func() { c.discard(<-got, r) }()
 		return nil, fmt.Errorf("%w; after that the host did not answer for %s", context.Cause(ctx), killLimit)
 	}
 	if errors.As(o.err, new(*ssh.OpenChannelError)) {
 		return nil, o.err
 	}
 	if o.err != nil {
-		c.discard(o, urgent)
+		c.discard(o, r)
 		return nil, c.failure(o.err)
 	}
 	exit := make(chan exitStatus, 1)
@@ -123,7 +134,7 @@ func (c *connection) session(ctx context.Context, want request, urgent bool) (*p
 			if kept.Load() {
 				c.sessions.keep(-1)
 			}
-			c.discard(o, urgent)
+			c.discard(o, r)
 		})}, nil
 }
 
@@ -144,13 +155,13 @@ func (c *connection) open(want request) opened {
 }
 
 // discard closes the session if it was opened, and releases it.
-func (c *connection) discard(o opened, urgent bool) {
+func (c *connection) discard(o opened, r rank) {
 	if o.ch == nil {
-		c.sessions.giveBack(urgent, false)
+		c.sessions.giveBack(r, false)
 		return
 	}
 	o.ch.Close()
-	c.sessions.release(urgent)
+	c.sessions.release(r)
 }
 
 // follow waits for the exit status of a command (RFC 4254, section 6.10). Unlike ssh.Session.Wait it does not wait

@@ -50,7 +50,7 @@ func (m *machine) Facts(ctx context.Context) (Facts, error) {
 		return Facts{}, err
 	}
 	before := time.Now()
-	res, err := m.Run(ctx, shell("read the clock", "exec date +%s.%N"))
+	res, err := m.Run(ctx, reader("read the clock", "exec date +%s.%N"))
 	if err != nil {
 		return Facts{}, err
 	}
@@ -66,7 +66,7 @@ func (m *machine) readFacts(ctx context.Context) (Facts, error) {
 	if f := m.early.Swap(nil); f != nil {
 		return *f, nil
 	}
-	res, err := m.Run(ctx, shell("gather facts", factsScript))
+	res, err := m.Run(ctx, reader("gather facts", factsScript))
 	return parseFacts(string(res.Stdout)), err
 }
 

@@ -114,10 +114,15 @@ var (
 type Command struct {
 	Argv  []string          // the program, as a path or a name in PATH, and its arguments
 	Stdin io.Reader         // nil for no input
-	Env   map[string]string // added to the host's environment; LC_ALL is C by default
+	Env   map[string]string // added to PATH, HOME and a few other variables of the login; LC_ALL is C by default
 	Dir   string            // working directory; empty for the login directory
 	Reads bool              // the command changes nothing on the host, and leaves no process behind: see [Recall]
 	Brief bool              // it may change the host, but leaves no process behind and prints little, so it needs no SSH session of its own
+
+	// Patience is how long the command may neither print nor read anything before it is stopped. The default is 90 s with
+	// Reads and without Stdout, an hour with Brief, and a day otherwise.
+	Patience time.Duration
+	clock    *stopwatch // measures that
 
 	// Stdout receives the output while the command runs, for output that is too large for the memory. Result.Stdout is
 	// empty then. If Stdout fails, the command is stopped. nil: the output is in Result.Stdout.

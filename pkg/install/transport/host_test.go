@@ -73,7 +73,7 @@ func TestRunFails(t *testing.T) {
 func TestMissingProgramWithClosedPath(t *testing.T) {
 	closed := filepath.Join(t.TempDir(), "closed")
 	must(t, os.Mkdir(closed, 0))
-	cmd := exec.Command("/bin/sh", "-c", Command{Argv: []string{"no-such-program"}}.line(""))
+	cmd := exec.Command("/bin/sh", "-c", Command{Argv: []string{"no-such-program"}}.line())
 	cmd.Dir, cmd.Env = "/", []string{"PATH=" + closed + ":/usr/bin:/bin"}
 	if os.Getuid() == 0 { // file modes do not restrict root
 		cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}

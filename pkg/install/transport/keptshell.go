@@ -7,72 +7,50 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
+	"slices"
 	"sync"
 	"time"
 )
 
 // A command in its own SSH session takes three or four round trips, and starts a login shell and sudo. So commands that
-// leave no process behind are background jobs of one shell that stays open. There they take one round trip, and none
-// waits for another.
+// leave no process behind go to a plain /bin/sh that stays open. It runs them one after the other, with one round trip each.
+//
+//   - A command that may change the host is sent only to an idle shell, and never a second time.
+//   - Reads are sent ahead, so that a batch of them takes one round trip. A read that does not get its turn within a moment,
+//     or whose shell ends, runs again in a session of its own.
+//   - A command is stopped together with its shell. The next read opens a new one.
 
-// keptStart starts the shell if it is usable. printf must be built in, because its arguments can have secrets. Descriptor 4
-// is a pipe with one line in it. The job that has taken the line may write its answer.
-const keptStart = `setsid dd ibs=1 obs=2 </dev/null && (PATH=/dev/null; printf '') && read -r p x </proc/self/stat && [ "$p" = $$ ] &&
-echo | (exec 4<>/proc/self/fd/0) || exit 47
-exec 5<&0; echo | /bin/sh -s 4<>/proc/self/fd/0 <&5 5<&- 2>/dev/null`
+// keptStart starts the shell. Its printf must be built in, because the arguments can have secrets. For the same reason
+// the shell's own messages are dropped: bash quotes a command that was killed.
+const keptStart = `(PATH=/dev/null; printf '') || exit 47; exec /bin/sh -s 3>&2 2>/dev/null`
 
-// exitUnusable is the exit status of keptStart on a host that lacks something.
+// exitUnusable is the exit status of keptStart if printf is not built in.
 const exitUnusable = 47
 
-// keptFunctions takes the shell's mark and the size of a buffer.
-//
-// job runs the command line $2 with the input $1. It prints the process id, the output, the mark, the standard error and
-// the exit status.
-//
-// answer passes that through the filter $2, and adds the job's number $1 and the mark. dd holds the answer back until it is
-// whole, so a command that hangs does not block the output. SIGURG stops the command; that signal does no harm if it comes
-// too early or too late. If an answer is lost, as when the host has no more processes, the shell ends.
-const keptFunctions = `trap wait EXIT
-lost() { [ /proc/$$/fd/4 -ef /proc/self/fd/4 ] && kill -s KILL $$; }
-job() {
-  e=$(printf %%b "$1" | (read -r p x </proc/self/stat; echo "$p"; eval "$2") 2>&1 >&3 3>&- 4>&-; echo " $?")
-  printf '%[1]s:%%s' "$e"
-} 3>&1
-answer() {
-  trap lost EXIT; read -r g; trap '(` + stopScript + `)' URG
-  (
-    trap lost EXIT
-    { echo; $2 <&3; printf ' %%s%[1]s.' "$1"; } | dd ibs=32768 obs=%[2]d |
-      (read -r x && read -r x <&4 && trap 'echo >&4' EXIT && cat) && trap - EXIT
-  ) &
-  exec 3<&- <&-; until wait; do :; done; trap - EXIT
-}
-`
+// keptCommand takes the input, the command and the shell's mark. The exit status and the mark follow the standard output,
+// and the mark follows the standard error. Because of the braces, the shell runs no part of a line that was cut off.
+const keptCommand = `{ printf %%b '%s' | (%s) 2>&3 3>&-; printf ' %%d%[3]s' $?; printf %[3]s >&3; }` + "\n"
 
-// keptCommand takes the arguments of job and answer. The shell runs no part of a line that was cut off, because of the
-// braces. jobs lets it forget those that have ended.
-const keptCommand = `{ job '%s' %s </dev/null | { exec 3<&0; answer %d '%s'; } & j%[3]d=$!; jobs >/dev/null; }` + "\n"
-
-// Commands with more input, and reads with more output, get their own session. They would delay the others.
 const (
-	keptInput  = 64 << 10
-	keptOutput = 512 << 10
+	keptInput = 64 << 10    // commands with more input get their own session
+	keptQueue = 64          // so do commands that would have more than this before them
+	moment    = time.Second // how long a read waits for its turn
 )
 
 // errOwnSession means that a command has changed nothing, and needs its own session.
 var errOwnSession = errors.New("the kept shell is not available")
 
-// A keeper opens the kept shell of an engine when it is needed.
+// A keeper has the kept shell of an engine.
 type keeper struct {
 	crowded <-chan struct{} // closed if the host has no session to spare
-	shell   chan *keptShell // empty while it is opened; nil stands for a shell that is not open
+	opening chan struct{}   // a lock, which a read holds while it may have to open the shell
+
+	mu    sync.Mutex
+	shell *keptShell // nil before the first read
 }
 
 func newKeeper(crowded <-chan struct{}) *keeper {
-	k := &keeper{crowded: crowded, shell: make(chan *keptShell, 1)}
-	k.shell <- nil
-	return k
+	return &keeper{crowded: crowded, opening: make(chan struct{}, 1)}
 }
 
 // run runs a command in the kept shell, or returns errOwnSession.
@@ -84,20 +62,22 @@ func (k *keeper) run(ctx context.Context, e *engine, cmd Command) (Result, error
 	if !ok {
 		return Result{}, errOwnSession
 	}
-	var s *keptShell
-	select {
-	case s = <-k.shell:
-	case <-ctx.Done():
-		return Result{}, e.problem(cmd, context.Cause(ctx), "")
+	if cmd.Reads {
+		if err := k.open(ctx, e, cmd); err != nil {
+			return Result{}, err
+		}
 	}
-	var err error
-	if s == nil || isClosed(s.gone) && s.status.code != exitUnusable {
-		s, err = k.open(ctx, e, cmd)
+	s := k.current()
+	if s == nil {
+		return Result{}, errOwnSession
 	}
-	if k.shell <- s; err != nil {
-		return Result{}, err
-	}
-	return s.run(ctx, e, cmd, input)
+	return s.run(ctx, cmd, input)
+}
+
+func (k *keeper) current() *keptShell {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.shell
 }
 
 // shortText returns the rest of a reader without consuming it, if the kept shell can send it.
@@ -115,45 +95,203 @@ func shortText(r io.Reader) (string, bool) {
 	return string(text), n == len(text) && bytes.IndexByte(text, 0) < 0 // not every printf prints a NUL
 }
 
-// open starts a shell. Its errors name the command that needs it.
-func (k *keeper) open(ctx context.Context, e *engine, first Command) (*keptShell, error) {
-	s := &keptShell{mark: newMark(), waiting: make(map[int]chan []byte)}
-	var err error
-	if s.openShell, err = e.openShell(ctx, shell(first.name(), keptStart), answersTo(s.mark+".", s.hear)); err != nil {
-		return nil, err
+// open starts a shell unless there is one. Its errors name the command that needs it.
+func (k *keeper) open(ctx context.Context, e *engine, first Command) (err error) {
+	select {
+	case k.opening <- struct{}{}:
+		defer func() { <-k.opening }()
+	case <-ctx.Done():
+		return e.problem(first, context.Cause(ctx), "")
 	}
-	fmt.Fprintf(s.requests, keptFunctions, s.mark, 2*keptOutput) // if this fails, so does the first command
+	if s := k.current(); s != nil && !s.needsSuccessor() {
+		return nil
+	}
+	s := &keptShell{engine: e, mark: newMark(), lines: make(chan string, keptQueue)}
+	start := shell(first.name(), keptStart)
+	start.clock = first.clock
+	if s.openShell, err = e.openShell(ctx, start, s.hear(stdout), s.hear(stderr)); err != nil {
+		return err
+	}
+	go s.write()
 	go func() {
 		select {
 		case <-k.crowded:
-			s.inUse.Lock()
-			defer s.inUse.Unlock()
-			_ = s.requests.Close()
 		case <-s.gone:
 		}
+		s.retire()
 	}()
-	return s, nil
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.shell = s
+	return nil
 }
 
-// A keptShell runs many commands at the same time.
+// A keptShell runs commands in the order in which it gets them.
 type keptShell struct {
 	*openShell
-	mark  string
-	inUse sync.RWMutex // shared by the commands, which need the shell's input if they have to be stopped
+	engine  *engine
+	mark    string
+	waiting sync.WaitGroup // calls of run
 
 	mu      sync.Mutex
-	jobs    int                 // how many were started
-	waiting map[int]chan []byte // for the answers, by the number of the job
+	lines   chan string // for the shell's input; closed if it is retired
+	queue   []*job      // sent and not answered; the first one runs
+	proven  bool        // it has answered a command
+	retired bool        // it takes no more commands
 }
 
-// hear passes an answer to its command.
-func (s *keptShell) hear(b []byte) {
+// The outputs of a job.
+const (
+	stdout = iota
+	stderr
+)
+
+// A job is a command that was sent to a kept shell.
+type job struct {
+	clock    *stopwatch
+	outputs  [2][]byte
+	complete [2]bool       // the mark has ended that output
+	done     chan struct{} // closed when both are complete
+}
+
+func (s *keptShell) write() {
+	for line := range s.lines {
+		_, _ = io.WriteString(s.requests, line) // it fails only if the shell is gone
+	}
+	_ = s.requests.Close()
+}
+
+// send queues a command. It returns nil if the shell cannot take it now.
+func (s *keptShell) send(cmd Command, input string) *job {
+	line := fmt.Sprintf(keptCommand, escape(input), cmd.line(), s.mark)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if answer, job := cutNumber(b); s.waiting[job] != nil {
-		s.waiting[job] <- answer
-		delete(s.waiting, job)
+	idle := s.proven && len(s.queue) == 0
+	if s.retired || isClosed(s.gone) || len(s.queue) == keptQueue || !cmd.Reads && !idle {
+		return nil
 	}
+	j := &job{clock: cmd.clock, done: make(chan struct{})}
+	s.queue = append(s.queue, j)
+	s.waiting.Add(1)
+	s.lines <- line // it has room for the whole queue
+	return j
+}
+
+// hear returns the receiver of one output of the shell, which cuts it into the outputs of the jobs.
+func (s *keptShell) hear(output int) func([]byte) {
+	return func(b []byte) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		for _, j := range s.queue {
+			if !j.complete[output] && len(b) > 0 {
+				b = j.add(output, b, s.mark)
+			}
+		}
+		for len(s.queue) > 0 && s.queue[0].complete == [2]bool{true, true} {
+			close(s.queue[0].done)
+			s.queue, s.proven = slices.Delete(s.queue, 0, 1), true
+		}
+	}
+}
+
+// add adds b to an output, up to the mark. It returns what follows the mark.
+func (j *job) add(output int, b []byte, mark string) []byte {
+	j.clock.restart()
+	searched := max(0, len(j.outputs[output])-len(mark))
+	text := append(j.outputs[output], b...)
+	last, rest, found := bytes.Cut(text[searched:], []byte(mark))
+	j.outputs[output], j.complete[output] = text[:searched+len(last)], found
+	return rest
+}
+
+// ahead returns the number of jobs before j, or -1 if j is answered.
+func (s *keptShell) ahead(j *job) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Index(s.queue, j)
+}
+
+// run runs a command, and stops it if ctx ends first.
+func (s *keptShell) run(ctx context.Context, cmd Command, input string) (Result, error) {
+	j, e := s.send(cmd, input), s.engine
+	if j == nil {
+		return Result{}, errOwnSession
+	}
+	defer s.waiting.Done()
+	for late := time.After(moment); !isClosed(j.done); {
+		select {
+		case <-j.done:
+		case <-late:
+			if s.ahead(j) > 0 {
+				s.retire()
+				return Result{}, errOwnSession
+			}
+		case <-ctx.Done():
+			s.retire() // first, so that no change can follow j and be stopped in its place
+			if s.ahead(j) == 0 {
+				return Result{}, e.stopped(cmd, context.Cause(ctx), s.stop(ctx))
+			}
+			if !isClosed(j.done) {
+				return Result{}, e.stopped(cmd, context.Cause(ctx), nil)
+			}
+		case <-s.gone:
+			if !isClosed(j.done) {
+				return s.lost(cmd)
+			}
+		}
+	}
+	out, code := cutNumber(j.outputs[stdout])
+	res := Result{Stdout: append([]byte(nil), out...), Stderr: append([]byte(nil), j.outputs[stderr]...), ExitCode: code}
+	return res, e.exitError(cmd, res, "")
+}
+
+// lost returns the result of a command whose shell has ended.
+func (s *keptShell) lost(cmd Command) (Result, error) {
+	if cmd.Reads {
+		return Result{}, errOwnSession
+	}
+	return Result{ExitCode: -1}, s.engine.problem(cmd, cmp.Or(s.status.err, errors.New("its shell on the host was ended")), runAgain)
+}
+
+// retire lets the shell end after its last job. If reads still run after all callers have left, it stops them.
+func (s *keptShell) retire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.retired {
+		return
+	}
+	s.retired = true
+	close(s.lines)
+	go func() {
+		s.waiting.Wait()
+		time.Sleep(moment)
+		_ = s.stop(context.Background()) // nobody is left to hear of a failure
+	}()
+}
+
+// stop ends a retired shell that still has a job, with all its processes.
+func (s *keptShell) stop(ctx context.Context) error {
+	s.mu.Lock()
+	busy := len(s.queue) > 0
+	s.mu.Unlock()
+	if !busy {
+		return nil
+	}
+	if isClosed(s.gone) { // its group may be another one by now
+		return s.status.err
+	}
+	defer s.process.hangup()
+	return s.engine.stop(ctx, s.group)
+}
+
+// needsSuccessor reports whether the shell takes no more commands, although another one would.
+func (s *keptShell) needsSuccessor() bool {
+	if isClosed(s.gone) {
+		return s.status.code != exitUnusable
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.retired
 }
 
 // cutNumber cuts a space and a number off the end of b. It returns -1 if there is none.
@@ -163,84 +301,6 @@ func cutNumber(b []byte) ([]byte, int) {
 		return b, -1
 	}
 	return b[:i], number(string(b[i+1:]))
-}
-
-// run runs a command, and stops it if ctx ends first.
-func (s *keptShell) run(ctx context.Context, e *engine, cmd Command, input string) (Result, error) {
-	if !s.inUse.TryRLock() {
-		return Result{}, errOwnSession
-	}
-	defer s.inUse.RUnlock()
-	answered, unsent, filter := make(chan []byte, 1), make(chan bool, 1), "cat"
-	if cmd.Reads {
-		filter = "head -c " + strconv.Itoa(keptOutput)
-	}
-	s.mu.Lock()
-	s.jobs++
-	job := s.jobs
-	s.waiting[job] = answered
-	s.mu.Unlock()
-	go func() {
-		_, err := fmt.Fprintf(s.requests, keptCommand, escape(input), Quote(cmd.line(inOwnGroup(cmd))), job, filter)
-		unsent <- err != nil
-	}()
-	select {
-	case answer := <-answered:
-		return e.outcome(cmd, answer, s.mark)
-	case <-ctx.Done():
-		return Result{}, e.stopped(cmd, context.Cause(ctx), s.stop(job, answered))
-	case <-s.gone:
-	}
-	if len(answered) > 0 {
-		return e.outcome(cmd, <-answered, s.mark)
-	}
-	if <-unsent || s.status.code == exitUnusable {
-		return Result{}, errOwnSession
-	}
-	return Result{ExitCode: -1}, e.problem(cmd, s.whyGone(), runAgain)
-}
-
-// inOwnGroup returns the words that give a command its own process group. A shell looks for the program, because setsid has
-// other messages if it is missing, and in older versions another exit status.
-func inOwnGroup(cmd Command) string {
-	if cmd.Argv[0] == "/bin/sh" {
-		return "setsid "
-	}
-	return `setsid /bin/sh -c 'exec "$@"' sh `
-}
-
-func (s *keptShell) whyGone() error {
-	return cmp.Or(s.status.err, errors.New("its shell on the host was ended"))
-}
-
-// stop signals a job until it has ended. It misses signals while it starts.
-func (s *keptShell) stop(job int, answered <-chan []byte) error {
-	const pause = 200 * time.Millisecond
-	for range killLimit / pause {
-		go fmt.Fprintf(s.requests, "{ kill -s URG $j%d; }\n", job)
-		select {
-		case <-answered:
-			return nil
-		case <-s.gone:
-			return s.whyGone()
-		case <-time.After(pause):
-		}
-	}
-	return errTimeout{killLimit}
-}
-
-// outcome converts what a job has printed to the result of Run.
-func (e *engine) outcome(cmd Command, answer []byte, mark string) (Result, error) {
-	if cmd.Reads && len(answer) >= keptOutput {
-		return Result{}, errOwnSession
-	}
-	stdout, rest, _ := bytes.Cut(answer, []byte(mark+":"))
-	stderr, code := cutNumber(rest)
-	if code < 0 {
-		return Result{ExitCode: -1}, e.problem(cmd, errors.New("it ended without an exit status"), runAgain)
-	}
-	res := Result{Stdout: append([]byte(nil), stdout...), Stderr: append([]byte(nil), stderr...), ExitCode: code}
-	return res, e.exitError(cmd, res, "")
 }
 
 func isClosed(c <-chan struct{}) bool {

@@ -17,8 +17,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// Local returns this machine as a Host with the given name. Commands run with the environment of this process. ask
-// answers sudo's questions for [Host.Root], and may be nil. Close does nothing.
+// Local returns this machine as a Host with the given name. Commands run with the environment of this process, without
+// the variables that alter shells and common tools. ask answers sudo's questions for [Host.Root], and may be nil. Close does nothing.
 func Local(name string, ask Prompter) Host {
 	e := &engine{host: name, starter: localStarter{}}
 	return &machine{name: name, engine: e, store: nativeStore{}, ask: ask, close: func() error { return nil }, dial: func(ctx context.Context, addr string) (net.Conn, error) {
@@ -30,12 +30,13 @@ func Local(name string, ask Prompter) Host {
 // zkctl, and sudo cannot ask on the terminal.
 type localStarter struct{}
 
-func (localStarter) start(_ context.Context, script string, _ bool) (*process, error) {
+func (localStarter) start(_ context.Context, script string, _ rank) (*process, error) {
 	if runtime.GOOS != "linux" { // the scripts use /proc and the tools of Linux
 		return nil, &problem.Problem{Err: fmt.Errorf("a server's host needs Linux, and this machine has %s", runtime.GOOS),
 			Do: "use an inventory with Linux hosts that zkctl reaches over SSH, without connection: local"}
 	}
 	cmd := exec.Command("/bin/sh", "-c", script)
+	cmd.Env = localEnvironment()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	stdin, err1 := cmd.StdinPipe()
 	stdout, err2 := cmd.StdoutPipe()

@@ -23,7 +23,30 @@ import (
 // nativeStore accesses the files of this machine as the user of this process.
 type nativeStore struct{}
 
-func (nativeStore) stat(_ context.Context, p string) (FileInfo, error) {
+// patiently gives up on a read that hangs, as on a dead NFS server. The system call cannot be interrupted, and stays behind.
+func patiently[T any](ctx context.Context, read func(*stopwatch) (T, error)) (none T, _ error) {
+	ctx, clock := newStopwatch(ctx, readPatience)
+	defer clock.close()
+	var out T
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		out, err = read(clock)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return out, err
+	case <-ctx.Done():
+		return none, context.Cause(ctx)
+	}
+}
+
+func (nativeStore) stat(ctx context.Context, p string) (FileInfo, error) {
+	return patiently(ctx, func(*stopwatch) (FileInfo, error) { return lstat(p) })
+}
+
+func lstat(p string) (FileInfo, error) {
 	fi, err := os.Lstat(p)
 	if err != nil {
 		return FileInfo{}, err
@@ -50,11 +73,15 @@ func describe(fi fs.FileInfo) FileInfo {
 	return info
 }
 
-func (nativeStore) readFile(_ context.Context, p string) ([]byte, error) {
-	return limit.ReadFile(p, limit.Data)
+func (nativeStore) readFile(ctx context.Context, p string) ([]byte, error) {
+	return patiently(ctx, func(*stopwatch) ([]byte, error) { return limit.ReadFile(p, limit.Data) })
 }
 
-func (nativeStore) readDir(_ context.Context, p string) ([]FileInfo, error) {
+func (nativeStore) readDir(ctx context.Context, p string) ([]FileInfo, error) {
+	return patiently(ctx, func(*stopwatch) ([]FileInfo, error) { return listDir(p) })
+}
+
+func listDir(p string) ([]FileInfo, error) {
 	entries, err := os.ReadDir(p)
 	if err != nil {
 		return nil, err
@@ -74,12 +101,14 @@ func (nativeStore) readDir(_ context.Context, p string) ([]FileInfo, error) {
 }
 
 func (nativeStore) sum(ctx context.Context, p string) (string, error) {
-	f, err := os.Open(p)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	return digest(&ctxReader{ctx: ctx, r: f})
+	return patiently(ctx, func(clock *stopwatch) (string, error) {
+		f, err := os.Open(p)
+		if err != nil {
+			return "", err
+		}
+		defer f.Close()
+		return digest(&ctxReader{ctx: ctx, r: clock.watch(f)})
+	})
 }
 
 // digest returns the SHA-256 of r in hex.

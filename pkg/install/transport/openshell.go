@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bytes"
 	"context"
 	"io"
 )
@@ -16,11 +15,11 @@ type openShell struct {
 	status   exitStatus    // valid after gone is closed
 }
 
-// openShell starts a script, and passes its output to hear. ctx limits only the start.
-func (e *engine) openShell(ctx context.Context, cmd Command, hear func([]byte)) (*openShell, error) {
+// openShell starts a script, and passes its outputs on. ctx limits only the start.
+func (e *engine) openShell(ctx context.Context, cmd Command, hear, hearErr func([]byte)) (*openShell, error) {
 	stdin, requests := io.Pipe()
 	cmd.Stdin = stdin
-	r, p, err := e.begin(ctx, cmd, false, hear)
+	r, p, err := e.begin(ctx, cmd, ordinary, hear, hearErr)
 	if err != nil {
 		return nil, e.problem(cmd, err, "")
 	}
@@ -36,7 +35,7 @@ func (e *engine) openShell(ctx context.Context, cmd Command, hear func([]byte)) 
 	case <-s.gone:
 	case <-ctx.Done():
 		p.hangup()
-		return nil, e.problem(cmd, context.Cause(ctx), "")
+		return nil, e.problem(cmd, context.Cause(ctx), ifSilent(context.Cause(ctx)))
 	}
 	if !r.hasStarted() {
 		_, err := e.result(cmd, r, s.status)
@@ -44,16 +43,4 @@ func (e *engine) openShell(ctx context.Context, cmd Command, hear func([]byte)) 
 	}
 	s.group, s.asked = r.group(), r.dialog != nil && r.dialog.askedMore()
 	return s, nil
-}
-
-// answersTo returns a receiver of output that passes on each part before a separator.
-func answersTo(separator string, hear func([]byte)) func([]byte) {
-	var rest []byte
-	return func(b []byte) {
-		parts := bytes.Split(append(rest, b...), []byte(separator))
-		rest = parts[len(parts)-1]
-		for _, part := range parts[:len(parts)-1] {
-			hear(part)
-		}
-	}
 }

@@ -248,7 +248,7 @@ func (m *machine) fetch(ctx context.Context, wanted map[string]bool) (map[string
 	paths = slices.DeleteFunc(paths, func(p string) bool { return strings.Contains(p, "\n") }) // a newline would make stat's output ambiguous
 	kinds := lists.Map(paths, func(p string) byte { return map[bool]byte{false: 's', true: 'c'}[wanted[p]] })
 	mark := newMark()
-	cmd := shell("read files", fetchScript, append([]string{mark, string(kinds)}, paths...)...)
+	cmd := reader("read files", fetchScript, append([]string{mark, string(kinds)}, paths...)...)
 	res, err := m.engine.run(ctx, cmd)
 	if err != nil {
 		return nil, err

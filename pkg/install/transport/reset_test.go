@@ -28,7 +28,7 @@ func TestResetWhileWriting(t *testing.T) {
 	s := startFake(t, &ssh.ServerConfig{NoClientAuth: true}, nil)
 	address := net.JoinHostPort(s.host, s.port)
 	for name, use := range map[string]func(*connection) error{
-		"command": func(c *connection) error { _, err := c.start(t.Context(), "true", false); return err },
+		"command": func(c *connection) error { _, err := c.start(t.Context(), "true", ordinary); return err },
 		"tunnel":  func(c *connection) error { _, err := c.forward(t.Context(), address); return err },
 		"upload":  func(c *connection) error { return c.upload(t.Context(), newFile{size: sftpFrom}) },
 	} {

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,10 +17,10 @@ import (
 
 // rootLoop reads one line per script: the process whose input and outputs the script uses, a name for the script, and
 // the escaped script. It prints the name and the exit status. setsid creates a process group for the script, so that it
-// can be stopped.
+// can be stopped. echo has a subshell of its own, which dies in place of the loop if nobody listens any more.
 const rootLoop = `while read -r p n s; do (
   setsid /bin/sh -c "$(printf %b "$s")" <"/proc/$p/fd/0" >"/proc/$p/fd/1" 2>"/proc/$p/fd/2" 3>&-
-  n="$n $?"; trap "" PIPE; echo "$n" >&3; kill "$p"
+  (echo "$n $?" >&3); kill "$p"
 ) & done 3>&1`
 
 // rootTrial is the time limit for a first test command in the root shell. With MaxSessions 1 there is no session for
@@ -39,12 +40,16 @@ type rootShell struct {
 
 	mu      sync.Mutex
 	running map[string]chan exitStatus // by name
+	heard   []byte                     // the beginning of a line
 }
 
 // startRootShell starts the shell with the engine's sudo.
 func startRootShell(ctx context.Context, e *engine) (s *rootShell, err error) {
 	s = &rootShell{user: e.starter, running: make(map[string]chan exitStatus)}
-	s.openShell, err = e.openShell(ctx, shell("become root", rootLoop), answersTo("\n", s.hear))
+	cmd := shell("become root", rootLoop)
+	ctx, cmd.clock = newStopwatch(ctx, readPatience)
+	defer cmd.clock.close()
+	s.openShell, err = e.openShell(ctx, cmd, s.hear, nil)
 	return s, err
 }
 
@@ -76,23 +81,27 @@ func (s *rootShell) close() {
 	s.process.hangup()
 }
 
-// hear passes an exit status to its script.
-func (s *rootShell) hear(line []byte) {
+// hear passes each exit status to its script.
+func (s *rootShell) hear(b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if name, code := cutNumber(line); code >= 0 && s.running[string(name)] != nil {
-		s.running[string(name)] <- exitStatus{code: code}
-		delete(s.running, string(name))
+	lines := bytes.Split(append(s.heard, b...), []byte("\n"))
+	s.heard = lines[len(lines)-1]
+	for _, line := range lines[:len(lines)-1] {
+		if name, code := cutNumber(line); code >= 0 && s.running[string(name)] != nil {
+			s.running[string(name)] <- exitStatus{code: code}
+			delete(s.running, string(name))
+		}
 	}
 }
 
 // start implements [starter].
-func (s *rootShell) start(ctx context.Context, script string, urgent bool) (*process, error) {
+func (s *rootShell) start(ctx context.Context, script string, r rank) (*process, error) {
 	if isClosed(s.gone) {
 		return nil, s.ended()
 	}
 	name := newMark()
-	p, err := s.user.start(ctx, fmt.Sprintf(holdScript, name), urgent)
+	p, err := s.user.start(ctx, fmt.Sprintf(holdScript, name), r)
 	if err != nil {
 		return nil, err
 	}

@@ -21,10 +21,13 @@ func (c *connection) upload(ctx context.Context, f newFile) error {
 	if f.size < sftpFrom || c.noSFTP.Load() {
 		return errNoUpload
 	}
-	p, err := c.begin(ctx, request{"subsystem", "sftp"}, false)
+	p, err := c.begin(ctx, request{"subsystem", "sftp"}, ordinary)
 	if err == nil {
 		defer p.hangup()
-		err = sendBySFTP(ctx, p, f)
+		silent, clock := newStopwatch(context.Background(), briefPatience)
+		defer clock.close()
+		context.AfterFunc(silent, p.hangup)
+		err = sendBySFTP(ctx, p, f, clock)
 	}
 	switch {
 	case err == nil:
@@ -38,7 +41,7 @@ func (c *connection) upload(ctx context.Context, f newFile) error {
 	return fmt.Errorf("%w: %w", errNoUpload, err)
 }
 
-func sendBySFTP(ctx context.Context, p *process, f newFile) error {
+func sendBySFTP(ctx context.Context, p *process, f newFile, clock *stopwatch) error {
 	client, err := sftp.NewClientPipe(p.stdout, p.stdin, sftp.UseConcurrentWrites(true))
 	if err != nil {
 		return err
@@ -50,7 +53,7 @@ func sendBySFTP(ctx context.Context, p *process, f newFile) error {
 	}
 	defer context.AfterFunc(ctx, func() { out.Close() })()
 	if err = out.Chmod(0o600); err == nil {
-		_, err = out.ReadFromWithConcurrency(f.open(), 64)
+		_, err = out.ReadFromWithConcurrency(clock.watch(f.open()), 64)
 	}
 	if err = cmp.Or(err, out.Close()); err != nil {
 		_ = client.Remove(f.temp) // the script removes it as well before it writes

@@ -65,7 +65,7 @@ const exitChecksum = 46
 
 func (s *shellStore) do(ctx context.Context, op, path, script string, args ...string) ([]byte, error) {
 	cmd := shell(op+" "+path, script, args...)
-	cmd.Reads = op == "read"
+	cmd.Reads = op == "read" || op == "stat"
 	return s.run(ctx, op, path, cmd)
 }
 
@@ -204,8 +204,18 @@ func (s *shellStore) readDir(ctx context.Context, p string) ([]FileInfo, error) 
 const sumFunction = `sum() { { openssl dgst -sha256 -r <"$1"; } 2>/dev/null | grep '^[0-9a-f]\{64\} ' || sha256sum -- "$1"; }
 `
 
+// slowDisk is the number of bytes per second that a disk which works delivers at least.
+const slowDisk = 1 << 20
+
 func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
-	out, err := s.do(ctx, "read", p, sumFunction+`if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; sum "$1"`, p)
+	cmd := reader("read "+p, sumFunction+`if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; sum "$1"`, p)
+	out, err := s.run(ctx, "read", p, cmd)
+	if _, silent := errors.AsType[errTimeout](err); silent { // a large file takes longer
+		if info, statErr := s.stat(ctx, p); statErr == nil && info.Size > int64(readPatience/time.Second)*slowDisk {
+			cmd.Patience = time.Duration(info.Size/slowDisk) * time.Second
+			out, err = s.run(ctx, "read", p, cmd)
+		}
+	}
 	if err != nil {
 		return "", err
 	}

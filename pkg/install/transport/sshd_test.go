@@ -126,7 +126,8 @@ func (s *sshServer) listens(t *testing.T, ended <-chan struct{}) bool {
 	return listens()
 }
 
-// tool adds a script to the first directory in the PATH of the sessions.
+// tool adds a script to the first directory in the PATH of the login. Only the hosts of connected prefer it to the
+// tools of the system.
 func (s *sshServer) tool(t *testing.T, name, script string) {
 	t.Helper()
 	must(t, os.WriteFile(filepath.Join(s.bin, name), []byte(script), 0o755))
@@ -225,6 +226,8 @@ func connected(t *testing.T, extra ...string) (Host, *sshServer) {
 	s := startSSHD(t, []ssh.PublicKey{c.key.PublicKey()}, extra...)
 	c.know(t, s.known(ssh.KeyAlgoED25519))
 	h := c.mustDial(t, Target{Name: "zk1", Address: s.host, Port: s.portNumber()})
+	e := h.(*machine).engine
+	e.starter = &countingStarter{starter: e.starter, before: "PATH=" + Quote(s.bin) + ":$PATH; "} // see tool
 	return h, s
 }
 

@@ -3,10 +3,11 @@ package transport
 import (
 	"context"
 	"fmt"
+	"io"
 	"time"
 )
 
-// errTimeout is the cause of a context that ended because a hop took too long.
+// errTimeout is the cause of a context that ended because a hop or a command took too long.
 type errTimeout struct{ limit time.Duration }
 
 func (e errTimeout) Error() string { return fmt.Sprintf("no answer within %s", e.limit) }
@@ -38,7 +39,15 @@ func (w *stopwatch) close() {
 // pause stops the time until resume is called. After that the full limit applies again.
 func (w *stopwatch) pause() (resume func()) {
 	w.timer.Stop()
-	return func() { w.timer.Reset(w.limit) }
+	return w.restart
+}
+
+// restart lets the full limit apply again.
+func (w *stopwatch) restart() { w.timer.Reset(w.limit) }
+
+// watch returns a reader that restarts the time whenever it is read.
+func (w *stopwatch) watch(r io.Reader) io.Reader {
+	return &ctxReader{ctx: context.Background(), r: r, tell: func(int64) { w.restart() }}
 }
 
 // pausing is a Prompter that pauses the time limit while the user answers.

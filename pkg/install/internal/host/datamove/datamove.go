@@ -208,7 +208,8 @@ func (m *Move) copyParts(ctx context.Context, parts []Part) error {
 		owner = user + ":" + group
 	}
 	for _, p := range parts {
-		err := m.host.Run(ctx, transport.Script("copy the data", copyScript, path.Join(p.From, "version-2"), path.Join(p.To, "version-2"), p.Kind, owner)...)
+		argv := transport.Script("copy the data", copyScript, path.Join(p.From, "version-2"), path.Join(p.To, "version-2"), p.Kind, owner)
+		_, err := m.host.Conn.Run(ctx, transport.Command{Argv: argv})
 		if err != nil {
 			return &problem.Problem{Op: "move the data of", On: m.v.Name, Err: err, Do: "nothing was removed; free some space in " + p.To + ", or fix the disk, and run the command again"}
 		}

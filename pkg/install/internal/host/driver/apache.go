@@ -193,7 +193,8 @@ func (a Apache) control(ctx context.Context, action string) error {
 	if command == "" {
 		return nil
 	}
-	if err := a.Host.Run(ctx, transport.Script("run apache.control", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, command, action)...); err != nil {
+	argv := transport.Script("run apache.control", `(eval "$1") >&2 || [ "$2 $?" = "status 3" ]`, command, action)
+	if _, err := a.Host.Conn.Run(ctx, transport.Command{Argv: argv, Brief: action != "start"}); err != nil { // a start may leave a process behind
 		return &problem.Problem{Op: command + " on", On: a.Server.Name, Err: LastWords(err), Do: "make that command work on the host, or correct apache.control in the inventory"}
 	}
 	return nil

@@ -112,7 +112,8 @@ func readLogEnd(ctx context.Context, z driver.Zkctl, to *Survivor) error {
 // readJSON decodes the output of a command of the host's zkctl that changes nothing. The exit status of such a command
 // also reports damage, so it counts only if there is no output.
 func readJSON[T any](ctx context.Context, z driver.Zkctl, to *T, args ...string) error {
-	res, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, append([]string{z.Server.Paths.Binary}, args...)), Dir: "/", Reads: true})
+	res, err := z.Host.Conn.Run(ctx, transport.Command{Argv: z.Host.As(z.Server, append([]string{z.Server.Paths.Binary}, args...)), Dir: "/",
+		Reads: true, Patience: time.Hour}) // it may read all the data
 	if decodeErr := json.Unmarshal(res.Stdout, to); decodeErr != nil {
 		return cmp.Or(err, decodeErr)
 	}
