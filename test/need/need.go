@@ -37,6 +37,17 @@ func Program(t testing.TB, name, packages string) string {
 	return path
 }
 
+// Busybox puts the tools of busybox first in PATH until the test ends, and returns their directory.
+func Busybox(t testing.TB) string {
+	t.Helper()
+	dir := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), Program(t, "busybox", "busybox"), "--install", "-s", dir).CombinedOutput(); err != nil {
+		t.Fatalf("busybox --install: %v: %s", err, out)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	return dir
+}
+
 // File checks that a file exists, and returns its path.
 func File(t testing.TB, path, packages string) string {
 	t.Helper()

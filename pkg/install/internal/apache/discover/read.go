@@ -38,7 +38,7 @@ look() { top=$1 depth=$2; shift 2; [ "$top" = / ] || $limit find "$top/" -xdev -
 done; :`
 
 // snapshotMembersScript prints the text that follows the path /zookeeper/config in snapshot $1.
-const snapshotMembersScript = `case $1 in *.gz) gzip -dc "$1" ;; *) cat "$1" ;; esac | tr -cs '[:print:]' '\n' | sed -n '/^\/zookeeper\/config$/,$p' | head -n 800 | cut -c 1-1000`
+const snapshotMembersScript = `case $1 in *.gz) gzip -dc "$1" ;; *) cat "$1" ;; esac | tr -cs ' -~' '\n' | sed -n '/^\/zookeeper\/config$/,$p' | head -n 800 | cut -c 1-1000`
 
 // A Reader reads the installation that a server would take over.
 type Reader struct {
@@ -52,10 +52,12 @@ type Reader struct {
 // Read reads what the host has of the installation. It does not resolve names.
 func (r Reader) Read(ctx context.Context) (h compare.Host, err error) {
 	v := r.Server
-	out, err := r.Host.Output(ctx, transport.Script("look for earlier installations", SearchScript+nearScript, datadir.Of(v)...)...)
+	argv := transport.Script("look for earlier installations", SearchScript+nearScript, datadir.Of(v)...)
+	res, err := r.Host.Conn.Run(ctx, transport.Command{Argv: argv, Reads: true, Patience: 5 * time.Minute}) // each of its searches may take 20 s
 	if err != nil {
 		return h, err
 	}
+	out := string(res.Stdout)
 	leads := append(parseLeads(out), Lead{Conf: v.ConfigFile(), Source: v.ConfigFile()})
 	if h.Configs, err = read(ctx, r.Host.Conn, func(s *source) []compare.Config { return r.oldConfigs(s, leads) }); err != nil {
 		return h, err

@@ -25,7 +25,7 @@ process() {
   begin age "$1"; echo $(( $(cut -d. -f1 /proc/uptime) - $(sed 's/.*) //' "$p/stat" | cut -d' ' -f20) / 100 ))
   begin root "$1"; [ ! -e "$p/root/" ] || [ "$p/root/" -ef / ] || echo other
   uid=$(sed -n 's/^Uid:\s*\([0-9]*\).*/\1/p' "$p/status"); gid=$(sed -n 's/^Gid:\s*\([0-9]*\).*/\1/p' "$p/status")
-  user=$(id -nu "$uid"); group=$(getent group "$gid" | cut -d: -f1)
+  user=$(getent passwd "$uid" | cut -d: -f1); group=$(getent group "$gid" | cut -d: -f1)
   begin account "$1"; echo "${user:-$uid} ${group:-$gid}"
   begin parents "$1"; up=$1
   while up=$(sed -n 's/^PPid:\s*//p' "/proc/$up/status") && [ "${up:-0}" -gt 1 ]; do tr '\0\n' '  ' <"/proc/$up/cmdline" | cut -c 1-300; done
@@ -50,7 +50,7 @@ answer() {
   ports) { ls -l "/proc/$2/fd"; cat "/proc/$2/net/tcp" "/proc/$2/net/tcp6"; } | awk '/ socket:/ {own[$NF]} $4 == "0A" && ("socket:[" $10 "]") in own {sub(/.*:/, "", $2); print $2}' ;;
   glob) IFS=; for f in $2; do [ -f "$f" ] && echo "$f"; done ;;
   file) text "$2" ;;
-  script) [ -f "$2" ] && [ "$(wc -c <"$2")" -lt 65536 ] && grep -qI . "$2" && cat "$2" ;;
+  script) [ -f "$2" ] && [ "$(wc -c <"$2")" -lt 65536 ] && [ "$(tr -cd '\0' <"$2" | wc -c)" -eq 0 ] && cat "$2" ;;
   real) [ -e "$2" ] && readlink -f "$2" ;;
   modified) echo $(( $(date +%s) - $(stat -L -c %Y "$2" || echo 0) )) ;;
   mtime) stat -L -c %y "$2" ;;
@@ -67,7 +67,7 @@ answer() {
     if pkg=$(dpkg-query -S "$2"); then dpkg-query -W -f 'package=${Package}\nversion=${Version}\n' "${pkg%%:*}"
     elif rpm -qf "$2" >/dev/null; then rpm -qf --qf 'package=%{NAME}\nversion=%{VERSION}\n' "$2"; fi ;;
   logged) grep -ao 'zookeeper[.]version=[0-9.]*' "$2" | tail -n 1 ;;
-  address) if [ -n "$2" ]; then getent hosts -- "$2"; else hostname -I; fi ;;
+  address) if [ -n "$2" ]; then getent hosts -- "$2"; else hostname -I || ip -o addr show scope global | awk '{sub(/\/.*/, "", $4); printf "%s ", $4}'; fi ;;
   runs) grep -lsaE "$2" /proc/[0-9]*/cmdline ;;
   esac
 }

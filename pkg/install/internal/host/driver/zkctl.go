@@ -33,8 +33,9 @@ func LogFile(v inventory.Server) string { return path.Join(v.Paths.LogDir, "zook
 // StateScript prints "process" with the process id, and then the command line, of the process in the pid file $1, and of
 // those with $2 in their command line. The pid file is gone if someone deleted the data directory of a running server.
 // Processes of containers are left out. The first line is "pid file" if there is one.
+// The pattern is no fixed string, because the grep -F of busybox stops at a NUL.
 const StateScript = `own=$(cat "$1" 2>/dev/null) && echo "pid file"
-for p in "/proc/${own:-none}" $(grep -lsF -- "$2" /proc/[0-9]*/cmdline); do
+for p in "/proc/${own:-none}" $(grep -lsa -e "$(printf %s "$2" | tr -c 'a-zA-Z0-9/' .)" /proc/[0-9]*/cmdline); do
   p=${p%/cmdline}; [ "$p" = "/proc/$own" ] || [ "$p/root" -ef / ] || continue
   [ -r "$p/cmdline" ] && echo "process ${p#/proc/}" && tr '\0' '\n' <"$p/cmdline"
 done 2>/dev/null; :`
