@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
@@ -74,4 +75,16 @@ func TestOddLocalEnvironment(t *testing.T) {
 func TestOddEnvironmentOfSudo(t *testing.T) {
 	h, s := connected(t)
 	wantPlainEnvironment(t, throughFakeSudo(t, h, s, strings.Replace(fakeSudo, "# HERE", "export "+oddVariables, 1)))
+}
+
+// Other tools have other messages, from which the causes of errors are derived.
+func TestFileErrorsWithOtherTools(t *testing.T) {
+	tools := need.Busybox(t)
+	h, _ := withKeptShell(t)
+	if _, err := h.ReadFile(t.Context(), tools); !errors.Is(err, syscall.EISDIR) {
+		t.Errorf("ReadFile of a directory with busybox: %v", err)
+	}
+	if err := errnoOf(&ExitError{Code: 1, Stderr: []byte("mkdir: Already exists\n")}); !errors.Is(err, syscall.EEXIST) {
+		t.Errorf("the message of uutils: %v", err)
+	}
 }

@@ -95,6 +95,9 @@ func errnoOf(exit *ExitError) error {
 			return errno
 		}
 	}
+	if strings.HasSuffix(last, ": Already exists") { // uutils
+		return syscall.EEXIST
+	}
 	if last == "" {
 		return fmt.Errorf("exit status %d", exit.Code)
 	}
@@ -182,7 +185,7 @@ func ownership(meta FileMeta) string {
 }
 
 func (s *shellStore) readFile(ctx context.Context, p string) ([]byte, error) {
-	data, err := s.do(ctx, "read", p, `exec head -c "$2" -- "$1"`, p, strconv.Itoa(limit.Data+1))
+	data, err := s.do(ctx, "read", p, `if [ -d "$1" ]; then echo "Is a directory" >&2; exit 1; fi; exec head -c "$2" -- "$1"`, p, strconv.Itoa(limit.Data+1))
 	if len(data) > limit.Data {
 		return nil, limit.TooLarge(p, limit.Data)
 	}
