@@ -13,9 +13,9 @@ import (
 // systemPath has the directories of the host's own tools.
 const systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// passedOn are the variables that describe the login. PAM modules, systemctl and the tools of Java read them.
+// passedOn are the variables that describe the login, for PAM modules and systemctl, and those that tune Java or Go.
 const passedOn = "HOME USER LOGNAME SHELL SUDO_USER SSH_CONNECTION SSH_AUTH_SOCK KRB5CCNAME " +
-	"XDG_SESSION_ID XDG_RUNTIME_DIR DBUS_SESSION_BUS_ADDRESS JAVA_HOME"
+	"XDG_SESSION_ID XDG_RUNTIME_DIR DBUS_SESSION_BUS_ADDRESS JAVA_HOME GOGC GOMAXPROCS GOMEMLIMIT"
 
 // cleanShell returns a script that replaces its shell with "/bin/sh -c" and its own arguments, without the other variables.
 // The login's PATH only counts for programs that the system lacks.
