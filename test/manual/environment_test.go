@@ -75,6 +75,7 @@ func variables() []variableGroup {
 		{"Internal", "zkctl sets these for its own processes. Do not set them.", [][2]string{
 			{"ZKCTL_DAEMON", "marks the server that `zkctl server start` has started in the background"},
 			{"ZKCTL_PART_OF_RUN", "marks a command on a host whose change is recorded by the run that started it"},
+			{"ZKCTL_TRIAL", "makes the purge, the backup or `zkctl server start` only check its access to the files, when `zkctl install` tries them"},
 			{"ZKCTL_PURGE_KEEP_FOR", "passes `purge.keepFor` of the inventory to the scheduled purge"},
 			{"ZKCTL_TEST_LIMITS", "a seed with which a test gives a server very small buffers and queues"},
 			{"ZKCTL_RUN_OF", "tells a command on a host which run to name when it records its change"},

@@ -34,6 +34,22 @@ func HoldFiles(ctx context.Context, dataDir string, files *inspect.Files, before
 	return HoldPurges(ctx, dataDir)
 }
 
+// TryLock returns why this process could not take the lock of the purge, if there is one. It does not take it.
+func TryLock(dataDir string) error {
+	file := filepath.Join(dataDir, purge.LockName)
+	f, err := os.OpenFile(file, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrPermission) { // reading is enough for a lock
+		f, err = os.Open(file)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
 // HoldPurges waits for a purge to end, and prevents others until release is called.
 func HoldPurges(ctx context.Context, dataDir string) (release func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, holdLimit)

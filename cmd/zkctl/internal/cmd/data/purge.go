@@ -15,12 +15,14 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/trial"
 	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -114,7 +116,8 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 			"given. It keeps more if the history of --keep-for needs them, which is keepFor of the inventory by default. " +
 			"It never deletes open files, or files that no server wrote.\n\n" +
 			"It also deletes replaced data (see zkctl server replaced) that are too old or take " +
-			"too much space. The newest and the largest stay until they are too old.",
+			"too much space. The newest and the largest stay until they are too old.\n\n" +
+			"If $" + trial.Variable + " is set, a purge with --config only checks that it can read and delete the files.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of the server", Destination: &o.config, Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG"},
 			target.InventoryFlag(&o.inventories),
@@ -204,6 +207,9 @@ func (o *purgeOptions) here(ctx context.Context) error {
 	if job.KeepFor, err = o.history(); err != nil {
 		return err
 	}
+	if trial.Asked(o.env.Getenv(trial.Variable)) {
+		return o.try(job)
+	}
 	report := PurgeReport{Config: path, DataDir: job.DataDir, LogDir: cmp.Or(job.LogDir, job.DataDir), Keep: job.Keep, DryRun: o.dryRun}
 	report.KeepFor = inventory.Age(job.KeepFor).String()
 	failed := report.run(ctx, job)
@@ -223,6 +229,15 @@ func (o *purgeOptions) here(ctx context.Context) error {
 		return failed
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return report.write(w, ui.ScreenOf(o.env)) }), failed)
+}
+
+// try checks that a purge could run. It deletes and records nothing.
+func (o *purgeOptions) try(job purge.Job) error {
+	if err := cmp.Or(trial.Data(true, job.DataDir, cmp.Or(job.LogDir, job.DataDir)), trial.Writable(job.DataDir), datadir.TryLock(job.DataDir)); err != nil {
+		return &problem.Problem{Op: "purge", Err: err, Do: "let the server's account read and write the data directories"}
+	}
+	_, err := fmt.Fprintln(o.env.Stdout, "trial: the purge can run; nothing was removed")
+	return err
 }
 
 // purgeable reports whether a configuration names its data directories in spite of its faults. Apache ZooKeeper accepts

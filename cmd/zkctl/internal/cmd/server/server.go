@@ -21,6 +21,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/trial"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -222,6 +223,10 @@ func (o *serverOptions) start(c *cli.Context) error {
 	argv, err := o.foregroundArgv()
 	if err != nil {
 		return err
+	}
+	if trial.Asked(o.env.Getenv(trial.Variable)) {
+		fmt.Fprintln(o.env.Stdout, "trial: the server can be started; it was not")
+		return nil
 	}
 	argv = o.outlasting(c.Context, argv)
 	fmt.Fprintf(o.env.Stdout, "Starting zkctl server with %s ... ", o.config)

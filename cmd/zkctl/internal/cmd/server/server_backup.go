@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/internal/trial"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -58,6 +59,9 @@ func serverBackup(env cmdutil.Environment) *cli.Command {
 			}
 			if err := r.becomeOwner(); err != nil {
 				return &problem.Problem{Op: "run as the owner of " + r.file, Err: err}
+			}
+			if trial.Asked(env.Getenv(trial.Variable)) {
+				return r.try()
 			}
 			return r.run(c.Context, scheduled)
 		},

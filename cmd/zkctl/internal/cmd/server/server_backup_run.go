@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/memlimit"
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/trial"
 	"github.com/zkctl/zkctl/pkg/backup"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -77,9 +78,9 @@ func (r *backupRun) steps(ctx context.Context, patience time.Duration) error {
 
 // write writes the backup. Its snapshot has exactly the transactions that the server has applied, which are committed.
 func (r *backupRun) write(ctx context.Context, patience time.Duration) (file string, m backup.Manifest, err error) {
-	cfg, _, err := config.Load(r.job.Config)
-	if cfg == nil || cfg.DataDir == "" { // Apache ZooKeeper accepts files with other faults
-		return "", m, target.UnreadConfig(cmp.Or(err, errors.New(r.job.Config+" has no dataDir")), "fix "+r.job.Config)
+	cfg, err := r.config()
+	if err != nil {
+		return "", m, err
 	}
 	if err := r.awaitServer(ctx, cfg, patience); err != nil {
 		return "", m, err
@@ -87,7 +88,7 @@ func (r *backupRun) write(ctx context.Context, patience time.Duration) (file str
 	work := filepath.Join(r.job.Dir, fmt.Sprintf(".zkctl-job-%s-%d", r.job.EnsembleID, r.job.ID))
 	r.sweep(work)
 	if err := os.Mkdir(work, 0o700); err != nil {
-		return "", m, &problem.Problem{Op: "write to " + r.job.Dir, Err: err, Do: "check that its disk is mounted, and that the server's account may write there"}
+		return "", m, r.unwritable(err)
 	}
 	defer func() { _ = os.RemoveAll(work) }() // else the next run removes it
 	m = backup.Manifest{Ensemble: r.job.Ensemble, EnsembleID: r.job.EnsembleID, Server: r.job.Server, ScheduledOn: r.job.ID, Version: r.env.Build.Version}
@@ -111,6 +112,47 @@ func (r *backupRun) write(ctx context.Context, patience time.Duration) (file str
 	}
 	debug.FreeOSMemory() // Write loads the tree again
 	return backup.Write(ctx, r.job.Dir, made.File, m)
+}
+
+func (r *backupRun) config() (*config.Config, error) {
+	cfg, _, err := config.Load(r.job.Config)
+	if cfg == nil || cfg.DataDir == "" { // Apache ZooKeeper accepts files with other faults
+		return nil, target.UnreadConfig(cmp.Or(err, errors.New(r.job.Config+" has no dataDir")), "fix "+r.job.Config)
+	}
+	return cfg, nil
+}
+
+func (r *backupRun) unwritable(err error) error {
+	return &problem.Problem{Op: "write to " + r.job.Dir, Err: err, Do: "check that its disk is mounted, and that the server's account may write there"}
+}
+
+// try checks that a backup could run. It does not need the server, and leaves the backups and their record as they are.
+func (r *backupRun) try() error {
+	cfg, err := r.config()
+	if err != nil {
+		return err
+	}
+	if cmdutil.FindClientPort(cfg) == nil { // a server that waits for a reconfig may have none yet
+		if _, err := new(target.TLSFlags).Local(cfg); err != nil {
+			return err
+		}
+	}
+	err = cmp.Or(trial.Data(false, dataDirs(cfg)...), datadir.TryLock(cfg.DataDir), trial.Writable(filepath.Dir(r.job.Record)))
+	if err == nil && r.job.CopyTimeout != 0 {
+		err = trial.Readable(filepath.Join(filepath.Dir(r.file), backupjob.CopyName))
+	}
+	if err != nil {
+		return &problem.Problem{Op: "backup", Err: err, Do: "give the server's account that access"}
+	}
+	work, err := os.MkdirTemp(r.job.Dir, ".zkctl-trial-") // a remote file system may refuse what its modes allow
+	if err == nil {
+		err = os.Remove(work)
+	}
+	if err != nil {
+		return r.unwritable(err)
+	}
+	r.say("trial: the backup can run; none was made")
+	return nil
 }
 
 // sweep removes what a run has left that was killed. Other hosts may be writing to the same directory.
