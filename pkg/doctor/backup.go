@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ func backups(f Facts) []Finding {
 			}
 			continue
 		}
-		scheduled = append(scheduled, s)
+		scheduled, out = append(scheduled, s), append(out, f.backupUnit(s)...)
 		if b.Good.After(newest) {
 			newest = b.Good
 		}
@@ -42,7 +43,7 @@ func backups(f Facts) []Finding {
 		return append(out, f.backupOverdue(scheduled, newest, deadline))
 	}
 	for _, s := range scheduled {
-		if b := s.backup(); b.Error != "" || f.At.After(b.Deadline) {
+		if b := s.backup(); (b.Error != "" || f.At.After(b.Deadline)) && f.backupUnit(s) == nil {
 			found := Finding{Code: BackupFails, On: s.Name, What: backupTrouble(b), Since: b.Tried, Advice: backupAdvice(b), Commands: f.backupCommands(s)}
 			if b.Error == "" {
 				found.Since = b.Deadline
@@ -51,6 +52,21 @@ func backups(f Facts) []Finding {
 		}
 	}
 	return out
+}
+
+// backupUnit reports what the record of the backups does not tell: a run that cannot write it, or that does not start, leaves no trace
+// there. A backup by hand runs outside the unit, and proves nothing about it.
+func (f Facts) backupUnit(s Server) []Finding {
+	switch h := s.Host; {
+	case h == nil:
+	case h.BackupReadOnly != "":
+		return []Finding{{Code: BackupFails, On: s.Name, What: "no scheduled backup can succeed: the sandbox of its unit makes " + h.BackupReadOnly + " read-only",
+			Advice: "install the inventory, which corrects the unit", Commands: commands("zkctl install " + cmp.Or(f.Inventory, "-i hosts.yaml"))}}
+	case h.BackupFailedUnit != "" && s.backup().Error == "":
+		return []Finding{{Code: BackupFails, On: s.Name, What: "the last run of " + h.BackupFailedUnit + " failed", Advice: "see the reason, remove it, and start the unit again",
+			Commands: []string{s.on("journalctl -n 20 -u %s", h.BackupFailedUnit), s.on("systemctl start %s", h.BackupFailedUnit)}}}
+	}
+	return nil
 }
 
 func backupAdvice(b *fourletter.Backup) string {

@@ -83,6 +83,12 @@ func TestFindings(t *testing.T) {
 			f.Servers[0].Host.Backup = &fourletter.Backup{Deadline: now.Add(time.Hour)}
 			f.Servers[1].Host.Backup = &fourletter.Backup{Deadline: now.Add(-time.Hour), Busy: true, Job: "/etc/zkctl/zkctl-backup.json"}
 		}, BackupFails, "zk2", "was killed", "ssh zk2 sudo /usr/local/bin/zkctl server backup --job /etc/zkctl/zkctl-backup.json"},
+		"backup unit failed": {func(f *Facts) {
+			f.Servers[0].Host.Backup, f.Servers[0].Host.BackupFailedUnit = &fourletter.Backup{Deadline: now.Add(time.Hour)}, "zkctl-zk1-backup.service"
+		}, BackupFails, "zk1", "zkctl-zk1-backup.service failed", "ssh zk1 sudo journalctl -n 20 -u zkctl-zk1-backup.service"},
+		"backup in a sandbox": {func(f *Facts) {
+			f.Servers[0].Host.Backup, f.Servers[0].Host.BackupReadOnly = &fourletter.Backup{Deadline: now.Add(time.Hour)}, "/usr/local/zk"
+		}, BackupFails, "zk1", "makes /usr/local/zk read-only", "zkctl install -i hosts.yaml"},
 		"backup not installed": {func(f *Facts) { f.Servers[0].Host.BackupWanted = true }, BackupFails, "zk1", "none is scheduled", "zkctl install -i hosts.yaml"},
 		"host down":            {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("no route to host")} }, HostDown, "zk3", "no route to host", "ssh zk3"},
 		"login refused":        {func(f *Facts) { stopped(f).Host = &Host{Err: errors.New("permission denied"), Refused: true} }, ServerDown, "zk3", "permission denied", "ssh zk3"},

@@ -86,6 +86,9 @@ type Host struct {
 	Backup       *fourletter.Backup // the state of its scheduled backups; nil if there are none
 	BackupWanted bool               // the inventory schedules them
 	BackupBinary string             // the zkctl that makes them, also for Apache's server; "" without an inventory
+
+	BackupFailedUnit string // the unit of the backups, if its last run failed
+	BackupReadOnly   string // a directory that the backups need, and that the sandbox of their unit protects
 }
 
 // Config is a zoo.cfg.

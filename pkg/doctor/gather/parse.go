@@ -56,6 +56,7 @@ func parse(out string, p Place, now time.Time) *reading {
 	r.readKilled(parts["killed"], last, strings.TrimSpace(parts["pidfile"]))
 	r.readPurge(parts["purge"])
 	r.readBackup(parts["backup"], strings.TrimSpace(parts["backup record"]), p, zone)
+	r.readBackupUnit(parts["backup unit"])
 	r.readCertificates(parts["certificates"])
 	return r
 }
@@ -318,5 +319,20 @@ func (r *reading) readBackup(job, record string, p Place, zone *time.Location) {
 		r.BackupWanted = false
 	default:
 		r.Backup = j.State(p.backupJob(), written, backupjob.ParseRecord([]byte(record)))
+	}
+}
+
+// readBackupUnit parses the properties of the backup's unit. System is a directory of the backup among those that ProtectSystem= protects.
+func (r *reading) readBackupUnit(text string) {
+	has := make(map[string]string)
+	for line := range strings.Lines(text) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		has[key] = value
+	}
+	if has["ProtectSystem"] == "yes" && has["ReadWritePaths"] == "" { // as releases up to 0.4 wrote it
+		r.BackupReadOnly = has["System"]
+	}
+	if result := has["Result"]; result != "" && result != "success" {
+		r.BackupFailedUnit = has["Id"]
 	}
 }

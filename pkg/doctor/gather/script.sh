@@ -114,6 +114,14 @@ elif [ -f "$record" ]; then
   head -c 20000 "$record"
 fi
 
+part 'backup unit'
+if [ -n "$record" ] && state=$(systemctl show -p Id,Result,ProtectSystem,ReadWritePaths "${purge%-purge}-backup.service" 2>/dev/null); then
+  echo "$state"
+  for d in "${record%/*}" "$(sed -n 's/^ *"dir": "\(.*\)",*$/\1/p' "$backup")" "$data"; do
+    case $(readlink -f "$d") in /usr/* | /boot/* | /efi/*) echo "System=$d" ;; esac
+  done
+fi
+
 part certificates
 sed -n 's/^[[:space:]]*ssl[.]\(quorum[.]\)*keyStore[.]location[[:space:]]*[=:][[:space:]]*//p' "$cfg" 2>/dev/null | tr -d '\r' | sort -u |
   while read -r f; do echo "file $f"; sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$f" 2>/dev/null; done
