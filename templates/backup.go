@@ -1,7 +1,11 @@
 package templates
 
 import (
+	"path"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/trial"
 )
 
 // Backup is the scheduled backup of one server.
@@ -14,7 +18,17 @@ type Backup struct {
 	OnCalendar  string        // schedule for systemd (systemd.time(7))
 	Cron        string        // schedule for cron, five fields
 	Timeout     time.Duration // after which systemd ends a run
-	LogFile     string        // absolute path for the output of runs by cron
+	LogFile     string        // absolute path for the output of runs by cron; the record of the backups is beside it
+
+	Dir                 string // of the backups; may be empty
+	DataDir, DataLogDir string // of the server; may be empty
+	Systemd             int    // version of the host's systemd; 0 means a recent one
+	Links               Links  // may be nil
+}
+
+// dirs returns the directories that the backup needs. It also writes to those of the data, to keep the purge away.
+func (b Backup) dirs() []string {
+	return lists.Unique(lists.Filter([]string{b.Dir, b.DataDir, b.DataLogDir, path.Dir(b.LogFile)}, func(dir string) bool { return dir != "" }))
 }
 
 // ExecStart returns the command of the backup.
@@ -27,7 +41,11 @@ func (b Backup) Service() ([]byte, error) {
 	if err := b.checks().err(); err != nil {
 		return nil, err
 	}
-	return render("backup.service.tmpl", b)
+	return render("backup.service.tmpl", struct {
+		Backup
+		Sandbox sandbox
+		Trial   string
+	}{b, newSandbox(b.Systemd, b.Links, nil, b.dirs()), trial.EnvironmentFile(b.Name)})
 }
 
 // Timer returns the unit file NAME.timer. It has no random delay, because the hosts take turns.
@@ -64,6 +82,7 @@ func (b Backup) checks() *checks {
 	c.program("binary", b.Binary)
 	c.path("job file", b.JobFile)
 	c.path("log file", b.LogFile)
+	c.paths("directory", b.dirs())
 	c.account("user", b.User)
 	c.account("group", b.Group)
 	if b.Timeout < time.Second {

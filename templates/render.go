@@ -27,15 +27,13 @@ func render(name string, data any) ([]byte, error) {
 // parsed returns all templates.
 var parsed = sync.OnceValues(func() (*template.Template, error) {
 	return template.New("").Funcs(template.FuncMap{
-		"assign":      assignment,
-		"command":     unitCommand,
-		"member":      Member.line,
-		"privateTmp":  privateTmp,
-		"protectHome": protectHome,
-		"quote":       shellQuote,
-		"seconds":     seconds,
-		"text":        unitText,
-		"value":       propertyValue,
-		"words":       unitWords,
+		"assign":  assignment,
+		"command": unitCommand,
+		"member":  Member.line,
+		"quote":   shellQuote,
+		"seconds": seconds,
+		"text":    unitText,
+		"value":   propertyValue,
+		"words":   unitWords,
 	}).ParseFS(files, "files/*")
 })

@@ -2,12 +2,11 @@ package templates
 
 import (
 	"cmp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/zpath"
+	"github.com/zkctl/zkctl/internal/trial"
 )
 
 // Variable is an environment variable.
@@ -31,7 +30,8 @@ type Unit struct {
 	StartTimeout time.Duration // 0 means 10 min, because a large snapshot takes long to load
 	StopTimeout  time.Duration // 0 means 60 s
 
-	Systemd int // version of the host's systemd, such as 219; 0 means a recent one
+	Systemd int   // version of the host's systemd, such as 219; 0 means a recent one
+	Links   Links // may be nil
 }
 
 // OldStartLimit reports whether the host's systemd is older than 230 and needs StartLimitInterval= in [Service].
@@ -51,7 +51,10 @@ func (u Unit) Render() ([]byte, error) {
 	if err := u.check(); err != nil {
 		return nil, err
 	}
-	return render("unit.tmpl", u)
+	return render("unit.tmpl", struct {
+		Unit
+		Sandbox sandbox
+	}{u, newSandbox(u.Systemd, u.Links, append([]string{u.Binary, u.ConfigFile}, u.Readable...), u.Writable)})
 }
 
 func (u Unit) check() error {
@@ -77,11 +80,6 @@ func (u Unit) check() error {
 	return c.err()
 }
 
-// usedPaths returns the paths that the server must be able to access.
-func (u Unit) usedPaths() []string {
-	return slices.Concat([]string{u.Binary, u.ConfigFile}, u.Writable, u.Readable)
-}
-
 // Purge is the scheduled purge of one server.
 type Purge struct {
 	Name        string        // of the unit and the timer, without suffix, such as zkctl-zk1-purge
@@ -96,6 +94,9 @@ type Purge struct {
 	Cron        string        // schedule for cron, five fields
 	RandomDelay time.Duration // maximum random delay of the timer
 	LogFile     string        // absolute path for the output of runs by cron; if empty, cron sends it as mail
+
+	Systemd int   // version of the host's systemd; 0 means a recent one
+	Links   Links // may be nil
 }
 
 // ExecStart returns the command of the purge.
@@ -103,14 +104,16 @@ func (p Purge) ExecStart() []string {
 	return []string{p.Binary, "purge", "--config", p.ConfigFile, "--keep", strconv.Itoa(p.Keep)}
 }
 
-func (p Purge) usedPaths() []string { return append([]string{p.Binary, p.ConfigFile}, p.Writable...) }
-
 // Service returns the unit file NAME.service.
 func (p Purge) Service() ([]byte, error) {
 	if err := p.checks().err(); err != nil {
 		return nil, err
 	}
-	return render("purge.service.tmpl", p)
+	return render("purge.service.tmpl", struct {
+		Purge
+		Sandbox sandbox
+		Trial   string
+	}{p, newSandbox(p.Systemd, p.Links, []string{p.Binary, p.ConfigFile}, p.Writable), trial.EnvironmentFile(p.Name)})
 }
 
 // Timer returns the unit file NAME.timer.
@@ -150,29 +153,4 @@ func (p Purge) checks() *checks {
 	c.account("group", p.Group)
 	c.paths("writable directory", p.Writable)
 	return c
-}
-
-// pathUser has paths that the sandbox of its unit must not hide.
-type pathUser interface{ usedPaths() []string }
-
-// protectHome returns ProtectHome=. It hides home directories from a service unless the service uses files there.
-func protectHome(u pathUser) string {
-	if anyBelow(u.usedPaths(), "/home", "/root", "/run/user") {
-		return "read-only"
-	}
-	return "yes"
-}
-
-// privateTmp returns PrivateTmp=. A service gets its own /tmp unless it uses files in the shared one.
-func privateTmp(u pathUser) string {
-	if anyBelow(u.usedPaths(), "/tmp", "/var/tmp") {
-		return "no"
-	}
-	return "yes"
-}
-
-func anyBelow(paths []string, dirs ...string) bool {
-	return slices.ContainsFunc(paths, func(p string) bool {
-		return slices.ContainsFunc(dirs, func(dir string) bool { return zpath.Inside(p, dir) })
-	})
 }

@@ -291,7 +291,7 @@ func TestRootCrontabLines(t *testing.T) {
 // warning, so the units may only have unknown directives that the service does not need.
 func TestUnitsOnOldSystemd(t *testing.T) {
 	known := strings.Fields(`Description Documentation Wants After RequiresMountsFor
-		Type NotifyAccess ExecStart Environment User Group UMask Restart RestartSec TimeoutStartSec TimeoutStopSec WatchdogSec StartLimitInterval
+		Type NotifyAccess ExecStart Environment EnvironmentFile User Group UMask Restart RestartSec TimeoutStartSec TimeoutStopSec WatchdogSec StartLimitInterval
 		KillMode LimitNOFILE LimitCORE OOMScoreAdjust Nice IOSchedulingClass
 		NoNewPrivileges CapabilityBoundingSet ProtectSystem ProtectHome PrivateTmp PrivateDevices RestrictAddressFamilies SystemCallArchitectures
 		IOSchedulingPriority OOMScoreAdjust OnCalendar Persistent AccuracySec Unit WantedBy`)

@@ -66,6 +66,9 @@ type fakeHost struct {
 	newer    string   // output of driver.NewerScript
 	program  string   // output of driver.ProgramScript
 	commands []string // commands that changed something
+
+	trials      int // how many jobs were tried
+	trialStatus int // exit status of each trial
 }
 
 type fakeFile struct {
@@ -391,7 +394,12 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return packed.String(), 0, err
 	case hostfact.PlaceScript:
 		return "/\tyes\t/\t90000000 80000000\t900000 800000\n", 0, nil
-	case setup.UsersScript, gather.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
+	case driver.UnitTrialScript, driver.HookTrialScript:
+		h.trials++
+		return "", h.trialStatus, nil
+	case driver.LinksScript:
+		return strings.Join(args, "\n") + "\n", 0, nil
+	case driver.HomeScript, setup.UsersScript, gather.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
 	case driver.LimitScript: // its arguments are the limit and the command
 		return h.server(cmd.Argv[5:])
 	default:

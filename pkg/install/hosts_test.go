@@ -41,7 +41,7 @@ func TestRootCrontabUsesServiceAccount(t *testing.T) {
 	}
 	mustBeInstalled(t, fakeSession(t, h, inv, nil))
 	h.files["/var/lib/zkctl/zkdata/purge.lock"] = &fakeFile{owner: "root"}
-	if again := mustPlan(t, fakeSession(t, h, inv, nil)); len(lines(again)) != 1 || !strings.Contains(lines(again)[0], "zkdata/purge.lock owner zookeeper:zookeeper") {
+	if again := mustPlan(t, fakeSession(t, h, inv, nil)); len(lines(again)) != 2 || !strings.Contains(lines(again)[0], "zkdata/purge.lock owner zookeeper:zookeeper") || !strings.Contains(lines(again)[1], "try ") {
 		t.Errorf("for a lock that the purge made as root the plan is %q", lines(again))
 	} else {
 		mustApply(t, fakeSession(t, h, inv, nil), again)

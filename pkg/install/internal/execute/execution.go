@@ -40,10 +40,14 @@ func Apply(ctx context.Context, pl plan.Plan, last ...plan.Plan) (results []Host
 		return applyStage(ctx, pl)
 	}
 	left := slices.Concat(pl.Sequence, last)
+	var trials error
 	err = pl.On.Locks.While(ctx, func() error { // the revision comes first, because all stages depend on the new members
 		return (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
 			for _, st := range left {
 				res, err := applyStage(ctx, st)
+				if _, only := errors.AsType[trialError](err); only { // the members must not stay half changed for it
+					trials, err = errors.Join(trials, err), nil
+				}
 				if err == nil || len(res) > 0 {
 					results, left = append(results, res...), left[1:]
 				}
@@ -57,7 +61,7 @@ func Apply(ctx context.Context, pl plan.Plan, last ...plan.Plan) (results []Host
 			return nil
 		})
 	})
-	return append(results, NotDone(left...)...), err
+	return append(results, NotDone(left...)...), errors.Join(err, trials)
 }
 
 func applyStage(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
@@ -99,9 +103,40 @@ func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResul
 		of := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
 		ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return pl.Hosts[of(m)].Concerns(v.Name) })
 		defer ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
-		return ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) })
+		if err := ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) }); err != nil {
+			return err
+		}
+		return ex.tryJobs(ctx, pl, results)
 	})
 	return results, err
+}
+
+// A trialError means that a plan was carried out, but that a job cannot run. The servers need nothing more.
+type trialError struct{ error }
+
+func (e trialError) Unwrap() error { return e.error }
+
+// tryJobs makes the trials of a plan on all machines in parallel.
+func (ex *Execution) tryJobs(ctx context.Context, pl plan.Plan, results []HostResult) error {
+	at := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
+	trials := func(m *gather.Machine) []plan.Change {
+		return lists.Filter(pl.Hosts[at(m)].Changes, func(c plan.Change) bool { return c.Kind == plan.TriesJobs })
+	}
+	machines := lists.Filter(ex.Hosts.Machines, func(m *gather.Machine) bool { return len(trials(m)) > 0 })
+	err := ex.Hosts.Each(ctx, machines, func(ctx context.Context, m *gather.Machine) error {
+		for _, c := range trials(m) {
+			if err := ex.ChangeOne(ctx, m, c); err != nil {
+				Fail(&results[at(m)], err)
+			} else {
+				Done(&results[at(m)], c.What)
+			}
+		}
+		return nil
+	})
+	if failed := failures(results); failed != nil {
+		return trialError{failed}
+	}
+	return err
 }
 
 // change makes the changes on all machines in parallel.

@@ -102,7 +102,7 @@ func (r *Roller) migrationTurn(mg *plan.Migrants, trees *treeCheck, h plan.HostP
 			done(start.What())
 		}
 		for _, c := range h.Changes {
-			if !c.Late || c.Server != v.Name {
+			if !c.Late || c.Server != v.Name || c.Kind == plan.TriesJobs {
 				continue
 			}
 			if c.Apply != nil {

@@ -55,7 +55,8 @@ func (ch turnChange) Switch(ctx context.Context) error {
 		return err
 	}
 	for _, was := range c.Turn.Leaves { // the former inventory would take these files for the server, and start it on old data
-		if err := errors.Join(hostfile.Remove(ctx, c.Machine.Host, was.ConfigFile()), hostfile.Remove(ctx, c.Machine.Host, spec.RecordFile(was))); err != nil {
+		if err := errors.Join(hostfile.Remove(ctx, c.Machine.Host, was.ConfigFile()), hostfile.Remove(ctx, c.Machine.Host, spec.RecordFile(was)),
+			hostfile.Remove(ctx, c.Machine.Host, spec.UntriedFile(was))); err != nil {
 			return err
 		}
 	}
@@ -206,10 +207,10 @@ func keepFiles(ctx context.Context, m *gather.Machine, v inventory.Server) (*dri
 	}
 	var paths []string
 	for _, o := range names {
-		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o)}, lists.Map(datadir.Of(o), datadir.MarkFile))
+		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o), spec.UntriedFile(o)}, lists.Map(datadir.Of(o), datadir.MarkFile))
 	}
 	for _, was := range m.InFormerConfDirs(v) {
-		paths = append(paths, was.ConfigFile(), spec.RecordFile(was), spec.BackupJobFile(was), spec.BackupCopyFile(was))
+		paths = append(paths, was.ConfigFile(), spec.RecordFile(was), spec.UntriedFile(was), spec.BackupJobFile(was), spec.BackupCopyFile(was))
 	}
 	slices.Sort(paths)
 	paths = slices.Compact(paths)

@@ -78,12 +78,17 @@ func (m *Machine) Driver(v inventory.Server, systemd bool) driver.Driver {
 
 // Unit returns the driver of a server under systemd.
 func (m *Machine) Unit(v inventory.Server) driver.Unit {
-	u := driver.Unit{Zkctl: m.Zkctl(v), Writable: spec.Writable(v)}
+	u := driver.Unit{Zkctl: m.Zkctl(v), Writable: spec.Writable(v), Version: m.SystemdVersion()}
 	u.Readable = lists.Map(spec.FilesRead(v), func(c inventory.Setting) string { return c.Value })
-	if m.Traits != nil {
-		u.Version = m.Traits.systemd
-	}
 	return u
+}
+
+// SystemdVersion returns the version of the machine's systemd, or 0 if it is unknown.
+func (m *Machine) SystemdVersion() int {
+	if m.Traits == nil {
+		return 0
+	}
+	return m.Traits.systemd
 }
 
 // Executable returns the program for the machine. If there is none for its architecture, it returns that of the options,

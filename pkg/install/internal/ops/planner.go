@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
@@ -59,6 +60,7 @@ type Planner struct {
 	Units   map[string]string         // server -> unit file as it should be
 	Moves   map[string]*datamove.Move // server -> move of its data
 	Renames map[string]*plan.Rename   // server -> what its new name needs
+	Jobs    map[string][]driver.Job   // server -> what its host starts by itself
 
 	Rewritten map[string]bool                // server -> its zoo.cfg changes
 	Programs  map[string]*action.Replacement // path -> the program that is installed there
@@ -77,7 +79,8 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 	var errs []error
 	for _, m := range in.Hosts.Machines {
 		p := &Planner{Inputs: in, Machine: m, Mode: j.Mode, Certs: certs, Out: emptyPart(m), Units: make(map[string]string),
-			Moves: make(map[string]*datamove.Move), Renames: make(map[string]*plan.Rename), Rewritten: make(map[string]bool), Programs: make(map[string]*action.Replacement)}
+			Moves: make(map[string]*datamove.Move), Renames: make(map[string]*plan.Rename), Jobs: make(map[string][]driver.Job),
+			Rewritten: make(map[string]bool), Programs: make(map[string]*action.Replacement)}
 		for _, st := range j.Steps {
 			p.Step = st.Name
 			if err := m.Try(func() { st.Plan(p) }); err != nil {

@@ -116,6 +116,7 @@ const (
 	EditsCrontab
 	RestartsTimer // which also lets systemd read the units again
 	ReloadsUnits
+	TriesJobs // a late change that is made after all others, and outside of the turns
 )
 
 // Is sets the kind and the target of a change, and returns it.

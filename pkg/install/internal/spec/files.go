@@ -19,7 +19,7 @@ import (
 
 // FilesOf returns the files and directories that a plan reads for a server.
 func FilesOf(v inventory.Server) []string {
-	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), AuthDir(v), v.ManagedTLSDir(), v.Paths.LogDir, datamove.NoteFile(v), migrate.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
+	files := []string{v.Paths.ConfDir, v.ConfigFile(), RecordFile(v), UntriedFile(v), AuthDir(v), v.ManagedTLSDir(), v.Paths.LogDir, datamove.NoteFile(v), migrate.File(v), ProfileFile, driver.InitFile(v.Service.Name)}
 	for _, dir := range datadir.Of(v) {
 		files = append(files, dir, datadir.MarkFile(dir), path.Join(dir, "version-2"))
 		files = append(files, path.Join(dir, "myid"), path.Join(dir, IDName), path.Join(dir, "initialize"))
@@ -38,6 +38,9 @@ func FilesOf(v inventory.Server) []string {
 
 // RecordFile returns the file that says with which files a server was started.
 func RecordFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, clientaddr.RecordName) }
+
+// UntriedFile returns the file that exists from a change of a server's jobs until they have passed their trial.
+func UntriedFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, "zkctl.untried") }
 
 // IDName is the file in a data directory that has the id of its ensemble. The mark beside it cannot have the id,
 // because earlier releases compare the whole mark.

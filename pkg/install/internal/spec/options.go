@@ -115,6 +115,7 @@ const (
 	CertificateStep   Step = "certificates"    // creates keys and certificates
 	AuthStep          Step = "logins"          // writes the files for logins; only operations with this step read all secrets
 	BackupStep        Step = "backup schedule" // schedules the backups
+	TrialStep         Step = "trial"           // tries the purge, the backup and the boot hook
 	LaterStep         Step = "later stages"    // plans the stages after the first one
 	MigrationStep     Step = "migration"       // writes the record of a migration
 	ProgramStep       Step = "program"         // the only step of an upgrade or a rollback

@@ -58,6 +58,9 @@ func InitFile(name string) string { return path.Join(initDir, name) }
 // CronFile returns the path of a file for cron. cron ignores names with a dot.
 func CronFile(name string) string { return path.Join(cronDir, strings.ReplaceAll(name, ".", "-")) }
 
+// HomeScript prints yes if the home directory of the account $1 exists.
+const HomeScript = `[ -d "$({ getent passwd "$1" || grep "^$1:" /etc/passwd; } 2>/dev/null | cut -d: -f6)" ] && echo yes; :`
+
 var propertyName = regexp.MustCompile(`(?m)^\w+=`)
 
 // Show returns the values of a unit's properties, which are separated by commas.

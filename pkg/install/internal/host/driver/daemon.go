@@ -42,8 +42,10 @@ func (d Daemon) PlanService(p Plan) error {
 		Name: v.Service.Name, Description: d.description(),
 		Binary: v.Paths.Binary, ConfigFile: v.ConfigFile(), LogFile: LogFile(v), User: v.Service.User, MaxOpenFiles: v.Service.MaxOpenFiles,
 	}
-	switch d.Host.BootHook() {
+	job := Job{What: "the start at boot", Server: v, Hook: d.Host.BootHook(), Command: transport.QuoteAll(InitFile(boot.Name), "start")}
+	switch job.Hook {
 	case HookInit:
+		p.Try(job)
 		text, err := boot.InitScript()
 		p.Write(InitFile(boot.Name), text, 0o755)
 		if strings.TrimSpace(p.Output(transport.Script("look for the links of the init script", LinkedScript, boot.Name)...)) != "yes" {
@@ -53,10 +55,15 @@ func (d Daemon) PlanService(p Plan) error {
 	case HookCron:
 		text, err := boot.CronFile()
 		p.Write(CronFile(boot.Name), text, 0o644)
+		line, _ := boot.CrontabLine() // it has the same faults
+		job.Command = CronCommand(line)
+		p.Try(job)
 		return err
 	case HookCrontab:
 		line, err := d.Host.CrontabLine(v, boot)
 		p.Crontab(BootWords(v), line)
+		job.Command = CronCommand(line)
+		p.Try(job)
 		return err
 	}
 	return nil // preflight reports it

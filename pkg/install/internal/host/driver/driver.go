@@ -64,6 +64,9 @@ type Plan interface {
 
 	// Crontab plans the login user's crontab: see [WithLine].
 	Crontab(words []string, line string)
+
+	// Try names a job that is tried at the end of the run, if the run changes what starts it.
+	Try(j Job)
 }
 
 // A Removal is a file to remove, with the commands that belong to that.

@@ -190,6 +190,8 @@ func (s *system) Remove(r Removal) {
 	}
 }
 
+func (s *system) Try(Job) {}
+
 func (s *system) Crontab(words []string, line string) {
 	if text := WithLine(s.crontab, words, line); text != s.crontab {
 		s.Add("crontab", func(context.Context) error { s.crontab = text; return nil })

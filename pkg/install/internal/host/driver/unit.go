@@ -30,10 +30,10 @@ func (u Unit) Start(ctx context.Context) error {
 		return err
 	}
 	said, _ := u.Host.Output(ctx, "journalctl", "-u", name, "-n", "15", "--no-pager", "-o", "cat") // it only adds to the error
-	if line := LastError(said); line != "" {
+	if line := failureIn(said); line != "" {
 		err = fmt.Errorf("%s: %w", line, err)
 	}
-	return &problem.Problem{Op: "start", On: u.Server.Name, Err: err, Do: hostAdvice(said) + "see " + LogFile(u.Server) + " on that host, or journalctl -u " + shellquote.Word(name)}
+	return &problem.Problem{Op: "start", On: u.Server.Name, Err: err, Do: hostAdvice(said) + sandboxAdvice(said, name) + "see " + LogFile(u.Server) + " on that host, or journalctl -u " + shellquote.Word(name)}
 }
 
 // StartLimit implements [Driver]. It is TimeoutStartSec of the unit.
@@ -68,6 +68,7 @@ func (u Unit) PlanService(p Plan) error {
 		Writable:     u.Writable,
 		Readable:     u.Readable,
 		Systemd:      u.Version,
+		Links:        Links(p.Output),
 		MaxOpenFiles: v.Service.MaxOpenFiles,
 	}.Render()
 	name := v.Service.Name + ".service"

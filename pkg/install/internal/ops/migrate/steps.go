@@ -75,6 +75,7 @@ func (mg *Migrator) forwardSteps() []ops.Step {
 		{Name: spec.PurgeStep, Plan: mg.after(service.Purge)},
 		{Name: spec.BackupStep, Plan: mg.after(service.Backup)},
 		{Name: spec.SystemdStep, Plan: mg.after(service.ReloadSchedules)},
+		{Name: spec.TrialStep, Plan: mg.after(service.Trial)},
 		{Name: "profile", Plan: mg.after(once(setup.Profile))},
 		{Name: spec.MigrationStep, Plan: mg.after(func(p *ops.Planner, v inventory.Server) {
 			setup.WriteMigration(p, v, mg.Servers[v.Name].Record.In(migrate.Migrated), "note the end of its turn")
@@ -96,6 +97,7 @@ func (mg *Migrator) backSteps() []ops.Step {
 		{Name: spec.ServiceStep, Plan: mg.after(removeOwnService)},
 		{Name: "old server", Plan: mg.after(mg.retire(disable.Untouched))},
 		{Name: spec.MigrationStep, Plan: mg.after(setup.RemoveMigration)},
+		{Name: spec.TrialStep, Plan: mg.after(service.Trial)},
 	}
 }
 

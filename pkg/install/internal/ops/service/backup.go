@@ -41,10 +41,11 @@ func Backup(p *ops.Planner, v inventory.Server) {
 	backupDir(p, v)
 	moveBackupRecord(p, v)
 	backupJob(p, v, job)
-	schedule(p, v, spec.BackupName(v), spec.BackupWords(v), templates.Backup{
+	log := path.Join(v.Paths.LogDir, backupjob.LogName)
+	schedule(p, driver.Job{What: "the backup", Server: v, Log: log}, spec.BackupName(v), spec.BackupWords(v), templates.Backup{
 		Name: spec.BackupName(v), Description: "Backup of ZooKeeper server " + v.Name + " (zkctl)", Binary: v.Paths.Binary, JobFile: spec.BackupJobFile(v),
 		User: v.Service.User, Group: v.Service.Group, OnCalendar: calendar, Cron: cron, Timeout: backupLimit + time.Duration(b.CopyTimeout),
-		LogFile: path.Join(v.Paths.LogDir, backupjob.LogName),
+		LogFile: log, Dir: b.Dir, DataDir: v.Paths.DataDir, DataLogDir: v.Paths.DataLogDir, Systemd: p.Machine.SystemdVersion(), Links: driver.Links(p.Machine.Output),
 	})
 }
 

@@ -2,6 +2,7 @@
 package service
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io/fs"
@@ -34,6 +35,9 @@ type serverPlan struct {
 }
 
 func (s serverPlan) Write(file string, data []byte, mode fs.FileMode) bool {
+	if file == driver.CronFile(s.v.Service.Name) {
+		return cronFile(s.p, s.v, file, data)
+	}
 	changes := s.p.File(s.v.Name, file, data, transport.FileMeta{Mode: mode})
 	if file == driver.UnitFile(s.v.Service.Name+".service") {
 		s.p.Units[s.v.Name] = string(data)
@@ -62,6 +66,8 @@ func (s serverPlan) Remove(r driver.Removal) {
 
 func (s serverPlan) Crontab(words []string, line string) { crontab(s.p, s.v, words, line) }
 
+func (s serverPlan) Try(j driver.Job) { s.p.Jobs[s.v.Name] = append(s.p.Jobs[s.v.Name], j) }
+
 // Purge plans the schedule of the purge: a systemd timer, or a line for cron.
 func Purge(p *ops.Planner, v inventory.Server) {
 	if !*v.Purge.Enabled {
@@ -80,11 +86,12 @@ func Purge(p *ops.Planner, v inventory.Server) {
 		}
 	}
 	calendar, cron := times(p, v.Purge.Schedule)
-	schedule(p, v, spec.PurgeName(v), spec.PurgeWords(v), templates.Purge{
+	log := path.Join(v.Paths.LogDir, "purge.log")
+	schedule(p, driver.Job{What: "the purge", Server: v, Log: log}, spec.PurgeName(v), spec.PurgeWords(v), templates.Purge{
 		Name: spec.PurgeName(v), Description: "Purge of ZooKeeper server " + v.Name + " (zkctl)",
 		Binary: v.Paths.Binary, ConfigFile: spec.ConfigOf(v), Keep: v.Purge.Keep, User: v.Service.User, Group: v.Service.Group,
 		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
-		LogFile: path.Join(v.Paths.LogDir, "purge.log"), KeepFor: time.Duration(v.Purge.KeepFor),
+		LogFile: log, KeepFor: time.Duration(v.Purge.KeepFor), Systemd: p.Machine.SystemdVersion(), Links: driver.Links(p.Machine.Output),
 	})
 }
 
@@ -106,17 +113,36 @@ type scheduledJob interface {
 }
 
 // schedule plans a systemd timer or a file for cron with a name, or else the line of a user's crontab that has the words.
-func schedule(p *ops.Planner, v inventory.Server, name string, words []string, job scheduledJob) {
-	switch hook := p.Machine.On().CronHook(); { // preflight reports a host without any
+func schedule(p *ops.Planner, j driver.Job, name string, words []string, job scheduledJob) {
+	v := j.Server
+	switch j.Hook = p.Machine.On().CronHook(); {
 	case p.Machine.Systemd(v):
+		j.Unit = name
 		timer(p, v, name, job)
-	case hook == driver.HookCron:
-		p.Render(v.Name, driver.CronFile(name), job.CronFile)
-	case hook == driver.HookCrontab:
+	case j.Hook == driver.HookCron:
+		text, err := job.CronFile()
+		p.Fail(err)
+		cronFile(p, v, driver.CronFile(name), text)
+		line, _ := job.CrontabLine() // it has the same faults
+		j.Command = driver.CronCommand(line)
+	case j.Hook == driver.HookCrontab:
 		line, err := p.Machine.On().CrontabLine(v, job)
 		p.Fail(err)
 		crontab(p, v, words, line)
+		j.Command = driver.CronCommand(line)
+	default:
+		return // preflight reports it
 	}
+	serverPlan{p, v}.Try(j)
+}
+
+// cronFile plans a file in /etc/cron.d, and reports whether its content changes. cron ignores one that is not root's, or that others
+// can write. The crond of Red Hat runs nothing for an account whose home directory is missing, as that of our own account is.
+func cronFile(p *ops.Planner, v inventory.Server, file string, text []byte) bool {
+	if p.Machine.Facts.Tools["crond"] != "" && p.Machine.Output(transport.Script("look for the home directory", driver.HomeScript, cmp.Or(v.Service.User, "root"))...) == "" {
+		text = bytes.Replace(text, []byte("\nPATH="), []byte("\nHOME=/\nPATH="), 1)
+	}
+	return p.File(v.Name, file, text, transport.FileMeta{Mode: 0o644, Owner: "root", Group: "root"})
 }
 
 func timer(p *ops.Planner, v inventory.Server, unit string, job scheduledJob) {

@@ -21,7 +21,7 @@ import (
 
 // concernsApache reports whether a step of an installation or a removal is also for the hosts of Apache's servers.
 func concernsApache(st ops.Step) bool {
-	return slices.Contains([]spec.Step{spec.BinaryStep, spec.LabelStep, spec.PurgeStep, spec.BackupStep, spec.SystemdStep}, st.Name)
+	return slices.Contains([]spec.Step{spec.BinaryStep, spec.LabelStep, spec.PurgeStep, spec.BackupStep, spec.SystemdStep, spec.TrialStep}, st.Name)
 }
 
 // listsExactly reports whether a zoo.cfg has these servers as its members, with their roles.

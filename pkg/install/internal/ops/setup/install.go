@@ -74,6 +74,7 @@ func InstallSteps() []ops.Step {
 		{Name: spec.BackupStep, Plan: ops.EachServer(service.Backup)},
 		{Name: spec.SystemdStep, Plan: service.DaemonReload},
 		{Name: "former name", Plan: ops.EachServer(formerName)},
+		{Name: spec.TrialStep, Plan: ops.EachServer(service.Trial)},
 		{Name: spec.StepStart, Plan: ops.EachServer(planStart)},
 		{Name: spec.LaterStep, Plan: ops.EachServer(later)},
 		{Name: "ACLs", Plan: secure.ACLs},

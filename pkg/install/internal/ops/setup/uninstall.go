@@ -26,6 +26,7 @@ import (
 func UninstallSteps(deleteData bool) []ops.Step {
 	steps := []ops.Step{
 		{Name: "former name", Plan: ops.EachServer(removeFormerName)},
+		{Name: spec.TrialStep, Plan: ops.EachServer(service.RemoveTrial)},
 		{Name: spec.PurgeStep, Plan: ops.EachServer(service.RemovePurge)},
 		{Name: spec.BackupStep, Plan: ops.EachServer(service.RemoveBackup)},
 		{Name: spec.StepStop, Plan: ops.EachServer(stopUnlessAhead)},
