@@ -144,7 +144,7 @@ func (h Host) trialCommand(j Job) []string {
 	case HookCrontab:
 		account, path = h.Facts.User, "/usr/bin:/bin"
 	}
-	argv := []string{"env", "-i", "HOME=/", "LOGNAME=" + account, "SHELL=/bin/sh", "PATH=" + path, trial.Variable + "=yes", "/bin/sh", "-c", j.Command}
+	argv := []string{"env", "-i", "HOME=/", "SHELL=/bin/sh", "PATH=" + path, trial.Variable + "=yes", "/bin/sh", "-c", j.Command}
 	if j.Hook == HookCron { // the others take the account themselves
 		argv = h.As(j.Server, argv)
 	}
