@@ -67,8 +67,9 @@ type fakeHost struct {
 	program  string   // output of driver.ProgramScript
 	commands []string // commands that changed something
 
-	trials      int // how many jobs were tried
-	trialStatus int // exit status of each trial
+	trials      int               // how many jobs were tried
+	trialStatus int               // exit status of each trial
+	trusted     map[string]string // by fapolicyd: the content of programs, by path
 }
 
 type fakeFile struct {
@@ -370,6 +371,8 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 		return map[bool]string{true: "0\n", false: "998\n"}[h.byRoot], 0, nil
 	case gather.TypeScript:
 		return h.label + "\n", 0, nil
+	case gather.FapolicydScript, action.TrustScript:
+		return h.fapolicyd(script, args), 0, nil
 	case action.LabelScript:
 		h.label = args[2]
 	case execute.SweepScript:

@@ -60,7 +60,7 @@ func (p *Past) Close(ctx context.Context) error {
 	var errs []error
 	for _, from := range p.senders {
 		if from.copied {
-			errs = append(errs, action.Discard(ctx, from.Machine.Host, from.Work))
+			errs = append(errs, action.Discard(ctx, from.Machine.On(), from.Work))
 		}
 	}
 	return errors.Join(errs...)

@@ -32,7 +32,7 @@ type Facts struct {
 
 // tools are the programs that an installation may use.
 const tools = "sudo systemctl crontab cron crond sha256sum useradd adduser groupadd addgroup runuser su setpriv " +
-	"java ss ip nc chronyc timedatectl logrotate restorecon firewall-cmd ufw rc-update update-rc.d"
+	"java ss ip nc chronyc timedatectl logrotate restorecon fapolicyd-cli firewall-cmd ufw rc-update update-rc.d"
 
 const factsScript = `echo "user=$(id -un)"; echo "uid=$(id -u)"; echo "gid=$(id -g)"; echo "home=$HOME"
 echo "os=$(uname -s)"; echo "machine=$(uname -m)"; echo "hostname=$(uname -n)"; echo "kernel=$(uname -r)"

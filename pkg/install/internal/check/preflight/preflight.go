@@ -60,6 +60,7 @@ func checks() []hostCheck {
 	return []hostCheck{
 		{platformCheck, (*inspector).platform},
 		{rightsCheck, (*inspector).rights},
+		{rightsCheck, (*inspector).fapolicyd},
 		{managerCheck, eachServer((*inspector).manager)},
 		{logoutCheck, eachServer((*inspector).logout)},
 		{scheduleCheck, eachServer((*inspector).schedule)},

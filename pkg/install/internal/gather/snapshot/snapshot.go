@@ -259,7 +259,7 @@ func (b Snapshotter) copyMemory(ctx context.Context, m *gather.Machine, v invent
 	if err := m.Run(ctx, "mkdir", "-m", "700", src.Work); err != nil {
 		return snap, err
 	}
-	defer func() { err = errors.Join(err, action.Discard(ctx, m.Host, src.Work)) }()
+	defer func() { err = errors.Join(err, action.Discard(ctx, m.On(), src.Work)) }()
 	snap = Snapshot{Server: v.Name, Time: b.Events.Now().UTC()}
 	cmd, err := b.Prober.CommandFor(ctx, m, src.Server, "snapshot", "create", "--to", src.Work, "--output", "json", "--from-memory")
 	if err != nil {
@@ -324,7 +324,7 @@ func (b Snapshotter) SnapshotFrom(ctx context.Context, v inventory.Server) (snap
 	if err := src.prepare(ctx, v); err != nil {
 		return snap, err
 	}
-	defer func() { err = errors.Join(err, action.Discard(ctx, m.Host, src.Work)) }()
+	defer func() { err = errors.Join(err, action.Discard(ctx, m.On(), src.Work)) }()
 	if err := src.Begin(ctx); err != nil {
 		return snap, err
 	}

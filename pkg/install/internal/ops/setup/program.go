@@ -24,6 +24,7 @@ func Binary(p *ops.Planner) {
 		// While its digest is unknown, the program is taken to be the right one, so that nothing else is read for it.
 		if installed && cmp.Or(p.Machine.Sum(dst), p.Machine.Executable(p.Opts).SHA256) == p.Machine.Executable(p.Opts).SHA256 {
 			p.Meta("", dst, transport.FileMeta{Mode: 0o755})
+			trustInstalled(p, dst)
 			continue
 		}
 		r := uploaded(p, dst, installed)
@@ -42,6 +43,13 @@ func Label(p *ops.Planner) {
 		if p.Machine.NeedsLabel(dst) && !p.Machine.Labelled(looked) {
 			p.Add("", "give "+dst+" the SELinux type "+gather.ProgramType+", so that systemd can start it", action.Label(dst))
 		}
+	}
+}
+
+// trustInstalled plans that fapolicyd trusts a program that stays, and the previous one.
+func trustInstalled(p *ops.Planner, dst string) {
+	if f := p.Machine.Fapolicyd(dst); f.Listens && !f.Trusts {
+		p.Add("", "let fapolicyd trust "+dst+" ("+gather.TrustFile+")", action.Trust(dst, spec.Previous(dst)))
 	}
 }
 
@@ -66,6 +74,9 @@ func checkVersions(p *ops.Planner, r *action.Replacement) {
 // addProgram plans the change that puts a program in its place.
 func addProgram(p *ops.Planner, r *action.Replacement, do action.Action) {
 	p.Out.Files = append(p.Out.Files, r.Dst, spec.Staged(r.Dst))
+	if r.Fapolicyd = p.Machine.Fapolicyd(r.Dst); r.Fapolicyd.Listens {
+		r.What += ", and let fapolicyd trust it (" + gather.TrustFile + ")"
+	}
 	p.Add("", r.What, do).Is(map[bool]plan.Kind{false: plan.InstallsProgram, true: plan.ReplacesProgram}[r.Installed], r.Dst).Risk = r.Risk()
 }
 
@@ -85,6 +96,8 @@ func replace(p *ops.Planner, r *action.Replacement) {
 		}
 		addProgram(p, r, action.Call(r.Place))
 		r.Late, p.Last().Late = len(stale) > 0, len(stale) > 0
+	} else {
+		trustInstalled(p, r.Dst)
 	}
 	for _, v := range stale {
 		if start := StartInstalled(p, v, true); start != nil {

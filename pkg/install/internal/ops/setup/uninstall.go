@@ -139,12 +139,16 @@ func removeBinary(p *ops.Planner) {
 			p.Note(p.Machine.Name, dst+" is kept: "+user+" uses it")
 			continue
 		}
-		do := action.All(action.Remove(spec.Previous(dst)), action.Remove(dst), action.Unlabel(p.Machine, dst))
+		do := action.All(action.Remove(spec.Previous(dst)), action.Remove(dst), action.Unlabel(p.Machine, dst), action.Trust())
 		if strings.Contains(path.Dir(dst), "zkctl") {
 			do = action.All(do, action.RemoveEmpty(path.Dir(dst)))
 		}
 		p.Out.Files = append(p.Out.Files, dst, spec.Staged(dst))
-		p.Add("", "remove "+dst, do)
+		what := "remove " + dst
+		if p.Machine.Fapolicyd(dst).Trusts {
+			what += ", also from the trust of fapolicyd"
+		}
+		p.Add("", what, do)
 	}
 }
 

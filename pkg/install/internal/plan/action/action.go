@@ -150,10 +150,13 @@ func Crontab(words []string, line string) Action {
 type Action func(context.Context, *gather.Machine) error
 
 // Discard removes temporary files, even if the run was cancelled.
-func Discard(ctx context.Context, h transport.Host, file string) error {
+func Discard(ctx context.Context, h driver.Host, file string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lock.Grace)
 	defer cancel()
-	return h.RemoveAll(ctx, file)
+	if err := h.Conn.RemoveAll(ctx, file); err != nil {
+		return err
+	}
+	return trust(ctx, h) // a program may have been among them
 }
 
 // Stop stops a server.

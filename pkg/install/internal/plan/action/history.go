@@ -112,7 +112,7 @@ func (n *NewHistory) begin(v inventory.Server, do func(ctx context.Context, z dr
 			return err
 		}
 		return do(ctx, z, next)
-	}, RemoveAll(workDir(v)))
+	}, RemoveAll(workDir(v)), Trust())
 }
 
 // FromBackup replaces the data of a stopped server by the copied backup. All servers must get the same number.

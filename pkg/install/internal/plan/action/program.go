@@ -30,6 +30,8 @@ type Replacement struct {
 	Upload  *spec.Binary
 	Sum     string // SHA-256 of the new one, in hex
 
+	Fapolicyd gather.Fapolicyd
+
 	MayDowngrade bool         // see spec.Options.AllowDowngrade
 	Installed    bool         // there is a program at dst
 	Has, Next    program.Info // zero if the version is unknown
@@ -102,13 +104,16 @@ func (r *Replacement) Bring(ctx context.Context) error {
 		return err
 	}
 	progress := r.Machine.Events.Progress(spec.PhaseApply, r.Machine.Name, "upload zkctl", r.Upload.Size)
-	if err := r.Machine.Host.Upload(ctx, r.Source, spec.Source(r.Upload), transport.FileMeta{Mode: 0o755}, progress); err != nil {
+	if err := upload(ctx, r.Machine.On(), r.Source, r.Upload, progress); err != nil {
 		return err
 	}
 	next, err := r.Machine.Version(ctx, r.Source)
 	if err != nil {
-		err = &problem.Problem{Op: "run the new zkctl on", On: r.Machine.Name, Err: err,
-			Do: "name a zkctl that runs on this host with --binary; the installed one was not replaced"}
+		do := "name a zkctl that runs on this host with --binary; the installed one was not replaced"
+		if r.Fapolicyd.Runs && !r.Fapolicyd.Listens {
+			do = "fapolicyd must trust it; " + r.Machine.TrustByHand(r.Dst, r.Upload)
+		}
+		err = &problem.Problem{Op: "run the new zkctl on", On: r.Machine.Name, Err: err, Do: do}
 	} else if r.Next.Version == "" {
 		r.Next = next
 		err = r.Check()
@@ -130,7 +135,7 @@ func (r *Replacement) Place(ctx context.Context) error {
 		return err
 	}
 	r.Placed = true
-	return relabel(ctx, r.Machine, r.Dst)
+	return permit(ctx, r.Machine, r.Dst, r.kept())
 }
 
 // Newest returns the path of the new program while it waits for its turn, and dst otherwise. r may be nil.
@@ -148,7 +153,7 @@ func (r *Replacement) PutBack(ctx context.Context) error {
 		return err
 	}
 	r.Placed = false
-	return relabel(ctx, r.Machine, r.Dst)
+	return permit(ctx, r.Machine, r.Dst, r.Source)
 }
 
 // Discard removes the copy of a program that is no longer needed, even if the run was cancelled.
@@ -156,7 +161,7 @@ func (r *Replacement) Discard(ctx context.Context) error {
 	if r.Source == "" || r.Upload != nil && r.Placed {
 		return nil
 	}
-	return Discard(ctx, r.Machine.Host, spec.Staged(r.Dst))
+	return Discard(ctx, r.Machine.On(), spec.Staged(r.Dst))
 }
 
 // KeepScript copies the program $1 to $2.
@@ -185,8 +190,11 @@ fi
 // unlabelScript removes the rule for the pattern $1, if there is one.
 const unlabelScript = `command -v selinuxenabled >/dev/null && selinuxenabled && command -v semanage >/dev/null && semanage fcontext -d "$1" >/dev/null 2>&1; :`
 
-// relabel gives a program that was just replaced its SELinux type, if it needs one.
-func relabel(ctx context.Context, m *gather.Machine, binary string) error {
+// permit lets a program run that was just replaced. fapolicyd trusts it and its copies, and it gets its SELinux type if it needs one.
+func permit(ctx context.Context, m *gather.Machine, binary string, copies ...string) error {
+	if err := trust(ctx, m.On(), append(copies, binary)...); err != nil {
+		return err
+	}
 	ok := false
 	if err := m.Look(ctx, func(m *gather.Machine) { ok = !m.NeedsLabel(binary) || m.Labelled(binary) }); ok || err != nil {
 		return err
@@ -209,7 +217,7 @@ func CopyProgram(v inventory.Server, exe string) Action {
 		if err := m.Run(ctx, append(transport.Script("copy the running program", copyProgramScript, exe, spec.Staged(dst), dst), m.As(v, []string{"cat", exe})...)...); err != nil {
 			return &problem.Problem{Op: "write " + dst + " on", On: v.Name, Err: err, Do: "copy zkctl there, and run the command again"}
 		}
-		return relabel(ctx, m, dst)
+		return permit(ctx, m, dst)
 	}
 }
 
@@ -231,7 +239,15 @@ func CopyProgramTo(ctx context.Context, m *gather.Machine, b *spec.Binary, v inv
 			Do: "name a zkctl for the host with --binary"}
 	}
 	to := path.Join(dir, "zkctl")
-	return to, m.Host.Upload(ctx, to, spec.Source(b), transport.FileMeta{Mode: 0o755}, m.Events.Progress(spec.PhaseCopy, v.Name, "copy zkctl to the host", b.Size))
+	return to, upload(ctx, m.On(), to, b, m.Events.Progress(spec.PhaseCopy, v.Name, "copy zkctl to the host", b.Size))
+}
+
+// upload copies a program to a host, where fapolicyd then trusts it.
+func upload(ctx context.Context, h driver.Host, to string, b *spec.Binary, progress func(int64)) error {
+	if err := h.Conn.Upload(ctx, to, spec.Source(b), transport.FileMeta{Mode: 0o755}, progress); err != nil {
+		return err
+	}
+	return trust(ctx, h, to)
 }
 
 // roomScript creates a directory in the first of its further arguments that has $1 KiB free and may have programs, and prints
@@ -266,8 +282,7 @@ func LendProgram(ctx context.Context, h driver.Host, v inventory.Server, program
 		return "", nil, fail(driver.LastWords(cmp.Or(err, fmt.Errorf("unexpected output %.200q", dir))))
 	}
 	file = path.Join(dir, "zkctl")
-	return file, func() error { return Discard(ctx, h.Conn, dir) },
-		h.Conn.Upload(ctx, file, spec.Source(use), transport.FileMeta{Mode: 0o755}, func(int64) {})
+	return file, func() error { return Discard(ctx, h, dir) }, upload(ctx, h, file, use, func(int64) {})
 }
 
 // kept returns where the replaced program stays. A rollback keeps it only until the end of the run.
