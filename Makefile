@@ -153,6 +153,13 @@ applications: export ZKCTL_TEST_TIER := all
 applications: test-deps build ## Kafka, HBase, Dubbo, ClickHouse and Patroni through operations and failures; speed beside Apache ZooKeeper (root)
 	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/server/applications
 
+.PHONY: vm
+vm: CUTS ?= 20
+vm: export ZKCTL_TEST_TIER := integration
+vm: test-deps ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (20) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
+	@bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs
+	go test -timeout 0 -count=1 -v ./test/hosts/vm -vm -vm.cuts=$(CUTS) $(if $(EMULATE),-vm.emulate)
+
 .PHONY: faults stability
 faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
 	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/hosts/halfdead

@@ -31,6 +31,7 @@ packages=(
   groff:groff-base
 )
 [ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server patroni postgresql ufw libpam0g-dev) # applications, a firewall, and the build of sudo-rs
+[ $# -eq 0 ] || packages=("$@") # those of one target alone
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()
 for p in "${packages[@]}"; do
