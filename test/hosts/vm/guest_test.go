@@ -74,7 +74,7 @@ ip link set br0 up`, ctl.Addr.String()))
 	g := &guest{ctl: ctl, console: filepath.Join(t.TempDir(), "console"), args: append([]string{
 		"qemu-system-x86_64", "-cpu", "Nehalem", "-nodefaults", "-display", "none", "-serial", "stdio",
 		"-kernel", image(t) + "/kernel", "-initrd", testutil.TempFile(t, "initramfs", cpio(files)),
-		"-append", "console=ttyS0 quiet mitigations=off no_timer_check cryptomgr.notests " + kernelArgs,
+		"-append", "console=ttyS0 quiet mitigations=off no_timer_check cryptomgr.notests init_on_alloc=0 nokaslr " + kernelArgs,
 		"-netdev", "tap,id=net,ifname=tap0,script=no,downscript=no", "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-device", "virtio-rng-pci"}, qemuArgs...)}
 	if !*emulate {
@@ -116,7 +116,7 @@ func newBareGuest(t *testing.T, script string, qemuArgs ...string) *guest {
 	t.Cleanup(func() { testutil.Must(t, sw.Close()) })
 	init := "ip link set lo up\nip addr add " + guestAddr + "/24 dev eth0\nip link set eth0 up\n" + script + "\necho booted\nexec sh"
 	files := map[string]string{"zkctl": string(testutil.ReadFile(t, cli.Binary(t)))}
-	return newGuest(t, sw.Node(0), init, "", files, append(qemuArgs, "-m", "1024")...)
+	return newGuest(t, sw.Node(0), init, "", files, append(qemuArgs, "-m", "512")...)
 }
 
 func (g *guest) powerOn(t *testing.T) {

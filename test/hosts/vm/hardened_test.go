@@ -73,17 +73,17 @@ hosts: [{name: guest, address: ` + guestAddr + `}]`)
 // TestMigrate has Debian's Apache ZooKeeper, with a cleanup job in /etc/crontab. The migration edits that file, and cron
 // ignores it if it has the wrong label.
 func TestMigrate(t *testing.T) {
-	s := bootServer(t, testbed.Options{Spare: 1})
+	s := bootServer(t, testbed.Options{Hosts: 1, Spare: 1})
 	s.sh(`cat >>/etc/crontab <<END
 0 3 29 2 * zookeeper /usr/share/zookeeper/bin/zkCleanup.sh /var/lib/zookeeper -n 5
 * * * * * root touch /tmp/cron-obeys
 END
 printf '%s\n' admin.enableServer=false '4lw.commands.whitelist=*' >>/etc/zookeeper/conf/zoo.cfg
-firewall-cmd --add-port=2181/tcp; firewall-cmd --runtime-to-permanent
-systemctl enable --now zookeeper`)
+firewall-cmd --permanent --add-port=2181/tcp; firewall-cmd --reload
+systemctl enable zookeeper; systemctl start zookeeper`)
+	s.create("/old")
 	const labels = "stat -c '%n %C' /etc/crontab /etc/init.d/zookeeper /etc/default/zookeeper /etc/zookeeper/conf/* /var/lib/zookeeper/version-2"
 	before, crontab := s.sh(labels), s.sh("cat /etc/crontab")
-	s.create("/old")
 	runs := func(program string, znodes ...string) {
 		t.Helper()
 		for _, path := range znodes {

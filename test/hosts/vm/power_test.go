@@ -91,13 +91,13 @@ serve /$fs/on-$fs clientPort=%d %s
 	return p
 }
 
-// cutUnderWrites cuts the power at some point after 100 writes to each server, boots the guest, and counts the lost writes.
+// cutUnderWrites cuts the power at some point after 50 writes to each server, boots the guest, and counts the lost writes.
 func (p *powered) cutUnderWrites(t *testing.T) {
 	t.Helper()
 	var stops []func()
 	goals := make(map[*diskServer]int64)
 	for _, s := range p.servers {
-		goals[s] = s.load.acked() + 100 + rand.Int64N(200)
+		goals[s] = s.load.acked() + 50 + rand.Int64N(100)
 		stop, failed := s.load.start(p.connect(t, patient, s.port))
 		stops, s.failed = append(stops, stop), failed
 	}

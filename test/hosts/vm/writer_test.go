@@ -28,7 +28,11 @@ func (w *writer) path() string { return fmt.Sprint("/w", w.id) }
 // value returns the value of a write: up to 512 KiB, and mostly small. Some are zeros, like the unused part of a log.
 func (w *writer) value(n int64) []byte {
 	r := rand.New(rand.NewPCG(uint64(w.id), uint64(n)))
-	value := make([]byte, r.IntN(1<<r.IntN(20)))
+	bits := r.IntN(14) // the log writes its zeros in advance only between small batches
+	if r.IntN(10) == 0 {
+		bits += 6
+	}
+	value := make([]byte, r.IntN(1<<bits))
 	if r.IntN(4) > 0 {
 		for i := range value {
 			value[i] = byte(r.Uint32())

@@ -15,7 +15,7 @@ apt-get -q update >/dev/null || : # it fails if any source fails, also one that 
 apt-config dump Acquire::http Acquire::https >"$out/apt.conf" # a proxy, for example
 apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) $(COMPONENT)' 'Created-By: Packages' 'Origin: Debian' |
   INITRD=No mmdebstrap --variant=apt --dpkgopt=force-unsafe-io --aptopt="$out/apt.conf" \
-    --include=linux-image-cloud-amd64,busybox-static,systemd-sysv,dbus,openssh-server,sudo,cron,iproute2,procps \
+    --include=linux-image-cloud-amd64,busybox-static,systemd-sysv,dbus,openssh-server,sudo,cron,iproute2,netbase,procps \
     --include=selinux-policy-default,policycoreutils-python-utils,auditd,firewalld,fapolicyd,zookeeperd \
     "$(. /etc/os-release && echo "$VERSION_CODENAME")" "$root" -
 
@@ -46,6 +46,14 @@ rm /tmp/sizes
 chown -R root:fapolicyd /etc/fapolicyd
 chmod 750 /etc/fapolicyd
 
+# Debian's policy does not let fapolicyd watch file systems, nor firewalld answer root.
+cat >/tmp/local.cil <<CIL
+(allow initrc_t file_type (dir (watch_mount watch_with_perm)))
+(allow firewalld_t unconfined_t (dbus (send_msg)))
+(typepermissive firewalld_t)
+CIL
+semodule --noreload --install /tmp/local.cil
+rm /tmp/local.cil
 sed -i 's/^SELINUX=.*/SELINUX=enforcing/' /etc/selinux/config
 rm -f /.autorelabel
 setfiles -F -m -e /proc /etc/selinux/default/contexts/files/file_contexts /
