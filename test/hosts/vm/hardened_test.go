@@ -79,6 +79,8 @@ func TestMigrate(t *testing.T) {
 * * * * * root touch /tmp/cron-obeys
 END
 printf '%s\n' admin.enableServer=false '4lw.commands.whitelist=*' >>/etc/zookeeper/conf/zoo.cfg
+sed -i 's|^dataDir=.*|dataDir=/var/lib/zookeeper|' /etc/zookeeper/conf/zoo.cfg # from /tmp
+echo 'JMXDISABLE=true JAVA_OPTS=-XX:TieredStopAtLevel=1' >>/etc/default/zookeeper # it starts faster
 firewall-cmd --permanent --add-port=2181/tcp; firewall-cmd --reload
 systemctl enable zookeeper; systemctl start zookeeper`)
 	s.create("/old")

@@ -35,6 +35,7 @@ update-rc.d zookeeper disable
 # These only cost time.
 systemctl mask systemd-udevd.service systemd-udevd-{control,kernel}.socket systemd-udev-trigger.service getty.target \
   {apt-daily,apt-daily-upgrade,dpkg-db-backup,e2scrub_all,fstrim}.timer e2scrub_reap.service
+find /usr/lib/firewalld/{services,zones} -name '*.xml' -regextype egrep ! -regex '.*/(ssh|dhcpv6-client|public|block|drop|trusted)\.xml' -delete
 
 # Debian's fapolicyd comes without usable rules or trust. These are the default rules of its makers, as RHEL has them.
 # The list takes the place of the database of rpm.
