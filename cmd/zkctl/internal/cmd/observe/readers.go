@@ -186,8 +186,11 @@ func (r *readers) keep(ctx context.Context, w io.Writer, errs []error) {
 			if errs[i] != nil {
 				text = errs[i].Error()
 			}
-			if text != "" && r.said[i] == "" {
-				cmdutil.PrintError(w, errs[i])
+			if err := errs[i]; err != nil && r.said[i] == "" {
+				if errors.Is(err, transport.ErrConnectionLost) {
+					err = errors.New(text) // without the advice to run the command again
+				}
+				cmdutil.PrintError(w, err)
 			} else if text == "" && r.said[i] != "" {
 				fmt.Fprintf(w, "zkctl: %s can be read again\n", r.servers[i].Name)
 			}
