@@ -80,7 +80,8 @@ func TestMigrate(t *testing.T) {
 END
 printf '%s\n' admin.enableServer=false '4lw.commands.whitelist=*' >>/etc/zookeeper/conf/zoo.cfg
 sed -i 's|^dataDir=.*|dataDir=/var/lib/zookeeper|' /etc/zookeeper/conf/zoo.cfg # from /tmp
-echo 'JMXDISABLE=true JAVA_OPTS=-XX:TieredStopAtLevel=1' >>/etc/default/zookeeper # it starts faster
+echo 1 >/etc/zookeeper/conf/myid
+echo JAVA_OPTS=-XX:TieredStopAtLevel=1 >>/etc/default/zookeeper # it starts faster
 firewall-cmd --permanent --add-port=2181/tcp; firewall-cmd --reload
 systemctl enable zookeeper; systemctl start zookeeper`)
 	s.create("/old")
@@ -98,7 +99,7 @@ systemctl enable zookeeper; systemctl start zookeeper`)
 		if label := s.sh("stat -c '%n %C' /etc/crontab"); !strings.Contains(before, label+"\n") {
 			t.Fatalf("now %s, and before:\n%s", label, before)
 		}
-		s.sh("rm -f /tmp/cron-obeys; timeout 150 sh -c 'until [ -e /tmp/cron-obeys ]; do sleep 1; done'")
+		s.sh("rm -f /tmp/cron-obeys; /usr/bin/timeout 150 sh -c 'until [ -e /tmp/cron-obeys ]; do sleep 1; done'")
 	}
 
 	s.zkctl("adopt root@" + guestAddr + " >hosts.yaml")

@@ -32,6 +32,13 @@ for home in root home/plain; do cat /key >/disk/$home/.ssh/authorized_keys; done
 umount /proc /dev
 exec switch_root /disk /sbin/init`
 
+// slowTimeout gives the commands that zkctl runs under timeout ten times as long. An emulated guest can take seconds to start bash.
+const slowTimeout = `install /dev/stdin /usr/local/bin/timeout <<'END'
+#!/bin/sh
+case $1 in *[!0-9]*) ;; *) limit=${1}0; shift ;; esac
+exec /usr/bin/timeout $limit "$@"
+END`
+
 func bootServer(t *testing.T, o testbed.Options) *server {
 	root := image(t) + "/root.img"
 	s := &server{t: t, tb: harness.Boot(t, o), dir: t.TempDir()}
@@ -50,6 +57,7 @@ func bootServer(t *testing.T, o testbed.Options) *server {
 	})
 	s.powerOn(t)
 	s.awaitBoot("")
+	s.sh(slowTimeout)
 	return s
 }
 
