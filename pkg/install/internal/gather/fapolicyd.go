@@ -17,11 +17,12 @@ const FapolicydTool = "fapolicyd-cli"
 const TrustFile = "/etc/fapolicyd/trust.d/zkctl"
 
 // FapolicydFunctions begins the scripts for fapolicyd. entry prints the line for a program, and trusted looks for such a line.
+// A dump can loop forever if the daemon rebuilds its database meanwhile.
 const FapolicydFunctions = `list=` + TrustFile + `
 runs() { { read -r pid </run/fapolicyd.pid; } 2>/dev/null; [ -n "$pid" ] && [ -d "/proc/$pid" ]; }
 listens() { [ -w "${list%/*}" ] && grep -qs '^ *trust *=.*file' "${list%/*/*}/fapolicyd.conf"; }
 entry() { echo "$(readlink -f "$1") $(($(wc -c <"$1"))) $(sha256sum <"$1" | cut -c1-64)"; }
-trusted() { if runs; then fapolicyd-cli --dump-db; else cat "$list"; fi 2>/dev/null | grep -qF -- "$1"; }
+trusted() { if runs; then timeout 10 fapolicyd-cli --dump-db; else cat "$list"; fi 2>/dev/null | grep -qF -- "$1"; }
 `
 
 // FapolicydScript prints the fields of [Fapolicyd] that are true for the program $1.

@@ -27,7 +27,7 @@ fapolicyd-cli --update >&2 || exit
 [ -z "$new" ] || echo "$new" | while read -r line; do
   tries=0
   until trusted "$line"; do
-    [ $((tries += 1)) -le 60 ] || { echo "after a minute, fapolicyd still lacks ${line% * *}" >&2; exit 1; }
+    [ $((tries += 1)) -le 60 ] || { echo "fapolicyd has not read the entry of ${line% * *}" >&2; exit 1; }
     sleep 1
   done
 done`

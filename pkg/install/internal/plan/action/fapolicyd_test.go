@@ -22,10 +22,10 @@ func TestFapolicydScripts(t *testing.T) {
 	write := func(name, text string) string { return testutil.WriteFile(t, filepath.Join(dir, name), text, 0o755) }
 	testutil.Must(t, os.Mkdir(dir+"/trust.d", 0o755))
 	write("pid", strconv.Itoa(os.Getpid()))
-	write("fapolicyd-cli", "#!/bin/sh\ncd '"+dir+"'; if [ $1 = --update ]; then cat trust.d/* >db 2>&1; else cat db; fi; :\n")
+	write("fapolicyd-cli", "#!/bin/sh\ncd '"+dir+"'; if [ $1 = --update ]; then cat trust.d/* >db 2>&1; elif rm hang; then exec sleep 1000; else cat db; fi; :\n")
 	run := func(script string, args ...string) string {
 		t.Helper()
-		argv := transport.Script("test", strings.NewReplacer("/etc/fapolicyd", dir, "/run/fapolicyd.pid", dir+"/pid").Replace(script), args...)
+		argv := transport.Script("test", strings.NewReplacer("/etc/fapolicyd", dir, "/run/fapolicyd.pid", dir+"/pid", "timeout 10", "timeout 2").Replace(script), args...)
 		cmd := exec.Command(argv[0], argv[1:]...)
 		cmd.Env = []string{"PATH=" + dir + ":/usr/bin:/bin"}
 		return strings.Join(strings.Fields(string(testutil.Output(t, cmd))), " ")
@@ -55,6 +55,7 @@ func TestFapolicydScripts(t *testing.T) {
 	write("a", "new")
 	write("b c", "changed by somebody else")
 	want(a, "runs listens", entry(a, "one"), entry(b, "other"))
+	write("hang", "the next dump never ends")
 	run(TrustScript, a)
 	want(a, "runs listens trusts", entry(a, "new"), entry(b, "other"))
 
