@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/hostfact"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 )
 
 // outlasting returns a command that runs argv beyond the end of this login. It warns if there is none.
@@ -18,7 +19,8 @@ func (o *serverOptions) outlasting(ctx context.Context, argv []string) []string 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	ask := exec.CommandContext(ctx, "/bin/sh", "-c", hostfact.LogoutScript)
+	script := transport.Script("ask systemd-logind about the logout", hostfact.LogoutScript)
+	ask := exec.CommandContext(ctx, script[0], script[1:]...)
 	ask.WaitDelay = time.Second
 	out, err := ask.Output()
 	if err != nil {
