@@ -277,13 +277,13 @@ func TestConnectionCut(t *testing.T) {
 			marker := filepath.Join(t.TempDir(), "pid")
 			done := make(chan error, 1)
 			go func() {
-				_, err := h.Run(testContext(t), Command{Argv: []string{"/bin/sh", "-c", `echo $$ >"$1"; exec sleep 20`, "sh", marker}})
+				_, err := h.Run(testContext(t), Command{Argv: Script("take a nap", `echo $$ >"$1"; exec sleep 20`, marker)})
 				done <- err
 			}()
 			waitForPid(t, marker)
 			cut(w)
 			err = <-done
-			if !errors.Is(err, ErrConnectionLost) || !strings.Contains(err.Error(), "zk1") || !strings.Contains(err.Error(), "/bin/sh -c echo") {
+			if !errors.Is(err, ErrConnectionLost) || !strings.HasPrefix(err.Error(), "take a nap on zk1: ") || strings.Contains(err.Error(), "sleep") {
 				t.Errorf("Run = %v", err)
 			}
 			for op, err := range map[string]error{
