@@ -82,10 +82,10 @@ func mismatchZxid(line string) int64 {
 // this digest.
 func ahead(t *testing.T, dir string, zxid int64) bool {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(dir, "zkdata", "version-2", "snapshot.*"), 0)
-	for _, file := range files {
+	files := inOrder(t, filepath.Join(dir, "zkdata", "version-2", "snapshot.*"))
+	for i, file := range files {
 		tr, info, err := storage.ReadSnapshotFile(file, tree.Options{ExtendedTypes: true})
-		if err == nil && info.HasDigest && info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, zxid) {
+		if err == nil && info.HasDigest && info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, files[max(i-1, 0)]) {
 			return true
 		}
 	}
@@ -115,38 +115,54 @@ func TestOverwrittenSnapshot(t *testing.T) {
 	}
 }
 
-// matchesDigest replays the server's log over a snapshot. It reports whether
-// the tree matches the first digest in a transaction after zxid, but did not
-// match the digest at zxid itself.
-func matchesDigest(t *testing.T, dir string, tr *tree.Tree, info storage.SnapshotInfo, zxid int64) bool {
+// matchesDigest replays the server's log over a snapshot. It reports whether the tree did not match the digest in the snapshot,
+// and is right after the next transaction. A leader of 3.4 records no digest, so the earlier snapshot then gives the right one.
+func matchesDigest(t *testing.T, dir string, tr *tree.Tree, info storage.SnapshotInfo, earlier string) bool {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(dir, "zk*", "version-2", "log.*"), 0)
-	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(zxidOf(a), zxidOf(b)) })
-	for _, file := range files {
+	next := replay(t, dir, tr, info.Zxid, info.DigestZxid)
+	if next == nil || tr.Digest() == info.Digest { // the snapshot was not the cause
+		return false
+	}
+	if tr.Apply(next); next.Digest != nil {
+		return next.Digest.Tree == tr.Digest()
+	}
+	truth, from, err := storage.ReadSnapshotFile(earlier, tree.Options{ExtendedTypes: true})
+	if err != nil {
+		return false
+	}
+	next = replay(t, dir, truth, from.Zxid, info.DigestZxid)
+	right := truth.Digest() == info.Digest
+	truth.Apply(next)
+	return right && truth.Digest() == tr.Digest()
+}
+
+// replay applies the transactions of a server's log after one zxid, up to another. It returns the next one, or nil.
+func replay(t *testing.T, dir string, tr *tree.Tree, after, upTo int64) *txn.Txn {
+	t.Helper()
+	for _, file := range inOrder(t, filepath.Join(dir, "zk*", "version-2", "log.*")) {
 		l, err := storage.OpenLog(file)
 		testutil.Must(t, err)
 		defer l.Close()
-		for {
-			rec, err := l.Next()
-			if err != nil { // the end of the log, which may be torn
-				break
-			}
+		for rec, err := l.Next(); err == nil; rec, err = l.Next() { // the end of the log may be torn
 			x, err := txn.Decode(rec.Data)
-			switch {
-			case err != nil:
-				t.Fatal(err)
-			case rec.Zxid <= info.Zxid:
-				continue
-			case rec.Zxid > zxid && tr.Digest() == info.Digest: // the snapshot was not the cause
-				return false
+			testutil.Must(t, err)
+			if rec.Zxid > upTo {
+				return x
 			}
-			tr.Apply(x)
-			if rec.Zxid > zxid && x.Digest != nil {
-				return x.Digest.Tree == tr.Digest()
+			if rec.Zxid > after {
+				tr.Apply(x)
 			}
 		}
 	}
-	return false
+	return nil
+}
+
+// inOrder returns the logs or snapshots that match a pattern, the oldest first.
+func inOrder(t *testing.T, pattern string) []string {
+	t.Helper()
+	files := testutil.Glob(t, pattern, 0)
+	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(zxidOf(a), zxidOf(b)) })
+	return files
 }
 
 // zxidOf returns the zxid in the name of a log file.
@@ -168,9 +184,9 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 		{proto.OpDelete, &txn.Delete{Path: "/a/b"}},
 	}
 	for _, x := range []struct {
-		gone string
-		want bool
-	}{{"/a/b", true}, {"/a/c", false}, {"", false}} {
+		gone          string
+		digests, want bool
+	}{{"/a/b", true, true}, {"/a/c", true, false}, {"", true, false}, {"/a/b", false, true}, {"/a/c", false, false}, {"", false, false}} {
 		dir := t.TempDir()
 		s, _ := stored.Recover(t, storage.Options{DataDir: filepath.Join(dir, "zkdata"), ForceSync: true})
 		truth, seen := tree.New(tree.Options{}), tree.New(tree.Options{})
@@ -182,7 +198,9 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 				seen.Apply(tx)
 				digest = truth.Digest()
 			}
-			tx.Digest = &txn.Digest{Version: txn.DigestVersion, Tree: truth.Digest()}
+			if x.digests {
+				tx.Digest = &txn.Digest{Version: txn.DigestVersion, Tree: truth.Digest()}
+			}
 			testutil.Must(t, s.Append([]storage.Record{{Zxid: tx.Zxid, Data: tx.Append(nil)}}))
 		}
 		testutil.Must(t, errors.Join(s.Sync(), s.Close()))
@@ -193,7 +211,7 @@ func TestSnapshotAheadOfItsZxid(t *testing.T) {
 		_, err := storage.WriteSnapshotFile(file, seen.Snapshot(), &digest, "")
 		testutil.Must(t, err)
 		if got := ahead(t, dir, 3); got != x.want {
-			t.Errorf("without %q: %t", x.gone, got)
+			t.Errorf("without %q, with digests %t: %t", x.gone, x.digests, got)
 		}
 	}
 }
