@@ -137,7 +137,7 @@ func (s *Session) examine(ctx context.Context) (faults []hostfact.Fault, err err
 func (s *Session) compareHistories(ctx context.Context, v *Verdict) error {
 	histories := make(map[uint64]bool)
 	for _, h := range s.state.Found {
-		histories[h.History] = true
+		histories[h.Origin.History] = true
 	}
 	if delete(histories, 0); len(histories) < 2 {
 		return nil

@@ -83,6 +83,8 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 		return "the name or the paths of the server change"
 	case j.State.Found[v.Name].Standalone && len(j.Hosts.Servers) > 1: // its record must say so before it has followers
 		return "the server becomes a member of an ensemble"
+	case c.ForceNew:
+		return "the server becomes the only member"
 	case c.Systemd != process.Managed || j.State.Records[v.Name].Started["unit"] != c.Rec.Started["unit"]:
 		return "the unit has changed"
 	case !c.Systemd && (!slices.Contains(process.Argv, driver.LogFile(v)) || slices.Contains(process.Argv, "-D")):

@@ -123,11 +123,30 @@ func (es *Ensemble) ReadHosts() {
 	es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
 		var h gather.Server
 		m.During("read the data of", v.Name, func() { h = m.ReadServer(v) })
-		rec := m.Record(h.Current)
-		h.Standalone = rec.Alone || h.Conf.File != "" && len(h.Conf.Members) == 0
-		es.Found[v.Name], es.Records[v.Name] = h, rec
+		es.Found[v.Name], es.Records[v.Name] = h, m.Record(h.Current)
 	})
+	for name, h := range es.Found {
+		h.Standalone = es.standalone(name)
+		es.Found[name] = h
+	}
 	es.compareRestored()
+}
+
+// standalone returns [gather.Server].Standalone.
+func (es *Ensemble) standalone(name string) bool {
+	switch h := es.Found[name]; {
+	case h.Conf.File != "" && len(h.Conf.Members) == 0:
+		return true
+	case !es.Records[name].Alone:
+		return false
+	case h.Origin.History == 0 || h.Origin.Alone:
+		return true
+	case h.Origin.Voters == 1: // new servers follow the only member of an ensemble while it runs, and copy its data
+		return !h.Runs && !slices.ContainsFunc(es.Hosts.Servers, func(o inventory.Server) bool {
+			return o.Name != name && es.Found[o.Name].Origin == h.Origin
+		})
+	}
+	return false // it has served with others after a start that zkctl did not record, as at a reboot
 }
 
 // NewEnsemble finds out whether the ensemble is new. If so, the chosen voters without data count as founders.

@@ -163,7 +163,7 @@ func (m *Machine) readApache(v inventory.Server) (h Server) {
 	h.Conf = m.ReadHostConfig(v.Apache.Config)
 	h.Files = m.DataFiles(datadir.Of(driver.AsApache(v)))
 	if h.Data == safety.Held { // Apache's server does not update the number of the history
-		_, h.StandaloneData = m.origin(path.Join(v.Apache.DataDir, "version-2"))
+		h.StandaloneData = m.origin(path.Join(v.Apache.DataDir, "version-2")).Alone
 	}
 	h.Runs = m.Process(v).PID != 0
 	return h

@@ -84,13 +84,9 @@ func (m *Machine) DataFiles(dirs []string) datadir.Files {
 	return AskFiles(m, fmt.Sprintf("data %q", dirs), datadir.List, dirs)
 }
 
-// origin returns the result of [datadir.Origin].
-func (m *Machine) origin(dir string) (history uint64, alone bool) {
-	h := AskFiles(m, "origin "+dir, func(ctx context.Context, conn transport.Host, dir string) (h Server, err error) {
-		h.History, h.StandaloneData, err = datadir.Origin(ctx, conn, dir)
-		return h, err
-	}, dir)
-	return h.History, h.StandaloneData
+// origin returns the result of [datadir.ReadOrigin].
+func (m *Machine) origin(dir string) datadir.Origin {
+	return AskFiles(m, "origin "+dir, datadir.ReadOrigin, dir)
 }
 
 // Record reads the record of a server. It is the zero value if the file is missing or invalid: the next start writes it again.

@@ -27,14 +27,14 @@ import (
 type Server struct {
 	datadir.Files
 	StandaloneData bool             // a standalone server wrote the data; it was in no ensemble since
-	History        uint64           // the number of the data's history; 0 if unknown
+	Origin         datadir.Origin   // zero without data
 	MayFound       bool             // the file initialize exists
 	Conf           Config           // zero if there is none
 	Current        inventory.Server // the server with the paths that it uses on the host
 	Apache         bool             // the server is Apache's, whatever the inventory says; the files and conf are its own
 	Runs           bool
 	GivenUp        bool   // the plan first stops it and sets its data aside; the other fields describe it after that
-	Standalone     bool   // its last start was without an ensemble, even if its zoo.cfg changed since
+	Standalone     bool   // it last ran without other servers, even if its zoo.cfg changed since
 	Restored       string // see safety.Server.Restored; only known if another server may have the same files
 }
 
@@ -166,8 +166,8 @@ func (m *Machine) ReadServer(v inventory.Server) (h Server) {
 	m.current[v.Name] = h.Current
 	h.Files = m.DataFiles(lists.Add(datadir.Of(v), h.Conf.Dirs()...))
 	if h.Data != safety.None { // a server without a transaction also votes with its history
-		h.History, h.StandaloneData = m.origin(path.Join(h.Current.Paths.DataDir, "version-2"))
-		h.StandaloneData = h.StandaloneData && h.Data == safety.Held
+		h.Origin = m.origin(path.Join(h.Current.Paths.DataDir, "version-2"))
+		h.StandaloneData = h.Origin.Alone && h.Data == safety.Held
 	}
 	h.MayFound, h.Runs = m.AnyExists(spec.InitializeFile(v)), m.Process(v).PID != 0
 	return h

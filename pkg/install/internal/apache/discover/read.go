@@ -181,11 +181,11 @@ func (r Reader) readOldDirs(ctx context.Context, v inventory.Server, dirs []stri
 func (r Reader) readOldDir(ctx context.Context, v inventory.Server, d *compare.Dir, members bool) error {
 	entries, errEntries := r.Host.Conn.ReadDir(ctx, d.Real)
 	files, errFiles := datadir.List(ctx, r.Host.Conn, []string{d.Path})
-	_, alone, errOrigin := datadir.Origin(ctx, r.Host.Conn, d.Real)
+	origin, errOrigin := datadir.ReadOrigin(ctx, r.Host.Conn, d.Real)
 	id, errID := hostfile.Read(ctx, r.Host.Conn, path.Join(d.Path, "myid"))
 	mark, errMark := hostfile.Read(ctx, r.Host.Conn, datadir.MarkFile(d.Path))
 	d.Logs, d.Snapshots, d.SnapshotCount, d.Zxid = len(files.Logs) > 0, files.Count > 0, files.Count, files.NewestZxid
-	d.Elected = lists.First(entries, func(e transport.FileInfo) bool { return e.Name == datadir.CurrentEpochFile && !alone }).ModTime
+	d.Elected = lists.First(entries, func(e transport.FileInfo) bool { return e.Name == datadir.CurrentEpochFile && !origin.Alone }).ModTime
 	d.MyID, d.Taken = strings.TrimSpace(string(id)), d.Taken || mark != nil && string(mark) != string(datadir.Mark(v))
 	if err := cmp.Or(errEntries, errFiles, errOrigin, errID, errMark); err != nil || !members || !d.Snapshots || d.Elected.IsZero() {
 		return err

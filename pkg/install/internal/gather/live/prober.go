@@ -45,11 +45,6 @@ func leaderOutside(e fourletter.Ensemble) bool {
 	})
 }
 
-// withOthers reports whether a server serves together with another one.
-func withOthers(st fourletter.Status) bool {
-	return st.Role == fourletter.ModeFollower || st.Role == fourletter.ModeLeader && st.Followers > 0
-}
-
 // Survey completes the state with what package safety needs to know of each server. A server on a host without a connection is only asked
 // over the network.
 func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpty bool) {
@@ -59,13 +54,9 @@ func (pr *Prober) Survey(ctx context.Context, identity *gate.Identity, startEmpt
 	for i, v := range pr.Hosts.Servers {
 		f := safety.Server{Name: v.Name, ID: v.ID, Role: v.Role}
 		if h, ok := es.Found[v.Name]; ok {
-			if h.Standalone && withOthers(statuses[i]) { // it has got its new zoo.cfg without zkctl, as by a reboot
-				h.Standalone = false
-				es.Found[v.Name] = h
-			}
 			f.Reached, f.Data, f.Founding, f.Runs, f.Zxid = true, h.Data, h.MayFound, h.Runs, h.Zxid
 			f.Started = (es.Records[v.Name].Started != nil || identity.Started(v.Name)) && !startEmpty
-			f.Members, f.Alone, f.History = h.Conf.Voters(v.ID), h.StandaloneData || h.Standalone, h.History
+			f.Members, f.Alone, f.History = h.Conf.Voters(v.ID), h.StandaloneData || h.Standalone, h.Origin.History
 			f.Restored, f.VotesEmpty = h.Restored, h.Apache
 			if h.Standalone {
 				f.Members = []int{v.ID}

@@ -98,27 +98,36 @@ func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
 	return files, nil
 }
 
-// Origin returns the number of the history in a directory version-2, or 0, and whether a standalone server wrote the data.
-// It uses the same rule as the server itself. It reads the file zkctl.origin, or else its copy. Without both, it looks for
-// epochs, because only members of an ensemble have them.
-func Origin(ctx context.Context, h transport.Host, dir string) (history uint64, alone bool, err error) {
+// An Origin says where the data in a directory version-2 come from.
+type Origin struct {
+	History uint64 // its number, or 0
+	Alone   bool   // a standalone server wrote the data, and was in no ensemble since
+	Voters  int    // of the ensemble that served them last; 0 if unknown, as with reconfigEnabled
+}
+
+// ReadOrigin uses the same rule as the server itself. It reads the file zkctl.origin, or else its copy. Without both, it looks
+// for epochs, because only members of an ensemble have them.
+func ReadOrigin(ctx context.Context, h transport.Host, dir string) (o Origin, err error) {
 	entries, err := hostfile.List(ctx, h, dir)
 	has := func(name string) bool {
 		return slices.ContainsFunc(entries, func(e transport.FileInfo) bool { return e.Name == name })
 	}
 	name := lists.First([]string{storage.OriginName, storage.OriginCopyName}, has)
 	if name == "" || name == storage.OriginCopyName && has(RejoinFile) { // an earlier release leaves the copy when it sets a history aside
-		return 0, !has(CurrentEpochFile), err
+		return Origin{Alone: !has(CurrentEpochFile)}, err
 	}
 	text, err := hostfile.Read(ctx, h, path.Join(dir, name))
-	for line := range strings.Lines(string(text)) {
+	head, members, _ := strings.Cut(string(text), "\n--\n")
+	for line := range strings.Lines(head) {
 		line = strings.TrimSpace(line)
 		if number, ok := strings.CutPrefix(line, "database "); ok {
-			history, _ = strconv.ParseUint(number, 16, 64) // an invalid number counts as unknown
+			o.History, _ = strconv.ParseUint(number, 16, 64) // an invalid number counts as unknown
 		}
-		alone = alone || line == "alone"
+		o.Alone = o.Alone || line == "alone"
 	}
-	return history, alone, err
+	served, _, _ := strings.Cut(members, "\n--\n")
+	o.Voters = strings.Count(served, ":participant")
+	return o, err
 }
 
 // Format returns the format of a server's data: see storage.Format.

@@ -20,20 +20,23 @@ func versionDir(t *testing.T, files map[string]string) string {
 }
 
 func TestOrigin(t *testing.T) {
+	const one = "server.1=a:2888:3888:participant\nserver.3=c:2888:3888:observer\n"
+	const two = one + "server.2=b:2888:3888:participant;0.0.0.0:2181\n"
 	for name, c := range map[string]struct {
-		files   map[string]string
-		history uint64
-		alone   bool
+		files map[string]string
+		want  Origin
 	}{
-		"Apache, standalone": {nil, 0, true},
-		"Apache, a member":   {map[string]string{"currentEpoch": "1"}, 0, false},
-		"an older copy":      {map[string]string{"zkctl.origin": "database b\nalone\n", "zkctl.origin.copy": "database a\n"}, 0xb, true},
-		"only the copy":      {map[string]string{"zkctl.origin.copy": "database a\n"}, 0xa, false},
-		"set aside":          {map[string]string{"zkctl.origin.copy": "database a\n", "zkctl.rejoin": "1", "currentEpoch": "0"}, 0, false},
+		"Apache, standalone": {nil, Origin{Alone: true}},
+		"Apache, a member":   {map[string]string{"currentEpoch": "1"}, Origin{}},
+		"an older copy":      {map[string]string{"zkctl.origin": "database b\nalone\n", "zkctl.origin.copy": "database a\n"}, Origin{History: 0xb, Alone: true}},
+		"only the copy":      {map[string]string{"zkctl.origin.copy": "database a\n"}, Origin{History: 0xa}},
+		"set aside":          {map[string]string{"zkctl.origin.copy": "database a\n", "zkctl.rejoin": "1", "currentEpoch": "0"}, Origin{}},
+		"one voter":          {map[string]string{"zkctl.origin": "database a\n--\n" + one + "\n--\n" + two}, Origin{History: 0xa, Voters: 1}},
+		"two voters":         {map[string]string{"zkctl.origin": "database a\n--\n" + two + "\n--\n" + one}, Origin{History: 0xa, Voters: 2}},
 	} {
-		history, alone, err := Origin(t.Context(), transport.Local("zk1", nil), versionDir(t, c.files))
-		if err != nil || history != c.history || alone != c.alone {
-			t.Errorf("%s: got %#x, %t, %v; want %#x, %t", name, history, alone, err, c.history, c.alone)
+		got, err := ReadOrigin(t.Context(), transport.Local("zk1", nil), versionDir(t, c.files))
+		if err != nil || got != c.want {
+			t.Errorf("%s: got %+v, %v; want %+v", name, got, err, c.want)
 		}
 	}
 }

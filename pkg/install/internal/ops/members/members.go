@@ -124,6 +124,10 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 	if leaves.Role != inventory.Observer {
 		others := slices.Delete(slices.Clone(facts), at, at+1)
 		stay := lists.Map(lists.Filter(others, func(f safety.Server) bool { return f.Role != inventory.Observer }), func(f safety.Server) string { return f.Name })
+		if len(stay) == 1 && len(others) > 1 && !o.Reconfig && !leaves.Votes.Weighted() { // a new ensemble would keep the observers out
+			return o, refuse("remove", name, stay[0]+" needs its vote to become the only voter",
+				"set role: observer for "+name+", run zkctl install, and then remove it; if it is lost for good, run zkctl recover")
+		}
 		o.Notes = append(o.Notes, election(leaves)...)
 		how.MayInterrupt = !o.Reconfig && o.noSpare(others, name)
 		o.Notes = append(o.Notes, risk.Survives(leaves.Votes, len(stay)+1, stay)...)

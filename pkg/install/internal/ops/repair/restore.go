@@ -72,7 +72,7 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 // noteGivenUp plans the file with which a server tells the lost ones that they are given up. It is written first, because it
 // needs the number of the history that is about to be replaced.
 func noteGivenUp(p *ops.Planner, v inventory.Server, source string) {
-	lost, history := lists.Filter(p.Hosts.Servers, p.Hosts.IsAway), p.State.Found[source].History
+	lost, history := lists.Filter(p.Hosts.Servers, p.Hosts.IsAway), p.State.Found[source].Origin.History
 	if v = p.Machine.Installed(v); len(lost) > 0 && history != 0 && p.State.Found[v.Name].Conf.File != "" {
 		p.Add(v.Name, "list the servers that are given up in "+spec.RecoveryFile(v), action.NoteGivenUp(v, lost, p.Gate.ID, history))
 	}

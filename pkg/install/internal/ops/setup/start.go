@@ -117,12 +117,20 @@ func reasonsToRestart(p *ops.Planner, c plan.Launch, st driver.Process) []string
 	return stale
 }
 
-// needsForceNew reports whether a standalone server needs the command force-new-ensemble before it can lead an
-// ensemble. A server that never was in an ensemble leads without it. One that was a member before does not know whether
-// other members have newer data.
+// needsForceNew reports whether a server needs the command force-new-ensemble before it can lead.
+//
+// A standalone server that gets others needs it if it was a member before, because it does not know whether other members have
+// newer data. The last of two voters needs it unless it becomes standalone, because it waits for a majority of the former list.
+// It has every acknowledged write.
 func needsForceNew(p *ops.Planner, v inventory.Server) bool {
 	h := p.State.Found[v.Name]
-	return h.Standalone && h.Data == safety.Held && !h.StandaloneData && v.Role != inventory.Observer && len(p.Hosts.Servers) > 1
+	switch {
+	case h.Data != safety.Held || h.StandaloneData || v.Role == inventory.Observer:
+		return false
+	case len(p.Hosts.Servers) == 1:
+		return spec.NeverStandalone(v) && !spec.Reconfigures(v) && h.Origin.Voters == 2
+	}
+	return h.Standalone
 }
 
 // startsEmpty reports whether a server without data joins an ensemble that has data.
