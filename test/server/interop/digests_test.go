@@ -83,10 +83,16 @@ func mismatchZxid(line string) int64 {
 func ahead(t *testing.T, dir string, zxid int64) bool {
 	t.Helper()
 	files := inOrder(t, filepath.Join(dir, "zkdata", "version-2", "snapshot.*"))
-	for i, file := range files {
-		tr, info, err := storage.ReadSnapshotFile(file, tree.Options{ExtendedTypes: true})
-		if err == nil && info.HasDigest && info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, files[max(i-1, 0)]) {
+	for i, file := range slices.Backward(files) { // there may be thousands
+		if zxidOf(file) > zxid {
+			continue
+		}
+		switch tr, info, err := storage.ReadSnapshotFile(file, tree.Options{ExtendedTypes: true}); {
+		case err != nil || !info.HasDigest:
+		case info.DigestZxid == zxid && matchesDigest(t, dir, tr, info, files[max(i-1, 0)]):
 			return true
+		case info.DigestZxid != 0 && info.DigestZxid < zxid:
+			return false
 		}
 	}
 	return false
