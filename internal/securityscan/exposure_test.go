@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
@@ -122,5 +124,22 @@ func TestReadHost(t *testing.T) {
 	h := ReadHost(t.Context(), transport.Local("a", nil), &doctor.Host{Config: doctor.Config{File: at("zoo.cfg")}})
 	if h.Err != nil || !slices.Equal(h.Readable, []string{at("keytab"), at("zoo.cfg")}) || !slices.Equal(h.Previous, []string{"a"}) {
 		t.Errorf("%v, readable %q, previous %q", h.Err, h.Readable, h.Previous)
+	}
+}
+
+// A restart in place reads zoo.cfg again in the same process.
+func TestChangedSinceStart(t *testing.T) {
+	dir, now := t.TempDir(), time.Now()
+	write := func(name, text string, after time.Duration) string {
+		file := filepath.Join(dir, name)
+		testutil.Must(t, errors.Join(os.WriteFile(file, []byte(text), 0o600), os.Chtimes(file, now, now.Add(after))))
+		return file
+	}
+	found := &doctor.Host{PID: os.Getpid(), Config: doctor.Config{File: write("zoo.cfg", "clientPort=2181\ndataDir="+dir+"\n", time.Hour)}}
+	for after, want := range map[time.Duration]bool{0: true, 2 * time.Hour: false} {
+		write("zookeeper_server.pid", strconv.Itoa(found.PID), after)
+		if h := ReadHost(t.Context(), transport.Local("a", nil), found); h.Err != nil || h.Changed != want {
+			t.Errorf("started after %v: changed is %t, %v", after, h.Changed, h.Err)
+		}
 	}
 }

@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/secret"
@@ -18,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/auth/jaas"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/pkg/server/daemon"
 )
 
 // readableScript prints those of its arguments that every account can read: the file, and all directories above it, let
@@ -45,7 +48,11 @@ func ReadHost(ctx context.Context, h transport.Host, found *doctor.Host) Host {
 	}
 	out := Host{Config: cfg}
 	written, err1 := h.Stat(ctx, file)
-	started, err2 := h.Stat(ctx, proc)
+	ofStart := path.Join(cfg.DataDir, daemon.PIDFileName) // a restart in place keeps the process, and writes this file again
+	if pid, _ := h.ReadFile(ctx, ofStart); strings.TrimSpace(string(pid)) != strconv.Itoa(found.PID) {
+		ofStart = proc
+	}
+	started, err2 := h.Stat(ctx, ofStart)
 	out.Changed = err1 == nil && err2 == nil && !cfg.ReconfigEnabled && written.ModTime.After(started.ModTime)
 
 	files := secretFiles(cfg)
