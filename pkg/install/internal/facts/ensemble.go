@@ -132,7 +132,8 @@ func (es *Ensemble) ReadHosts() {
 	es.compareRestored()
 }
 
-// standalone returns [gather.Server].Standalone.
+// standalone reports whether a server last ran alone, and new servers have to wait for its restart. Its zoo.cfg may list
+// them already, after an interrupted run.
 func (es *Ensemble) standalone(name string) bool {
 	switch h := es.Found[name]; {
 	case h.Conf.File != "" && len(h.Conf.Members) == 0:

@@ -34,7 +34,7 @@ type Server struct {
 	Apache         bool             // the server is Apache's, whatever the inventory says; the files and conf are its own
 	Runs           bool
 	GivenUp        bool   // the plan first stops it and sets its data aside; the other fields describe it after that
-	Standalone     bool   // it last ran without other servers, even if its zoo.cfg changed since
+	Standalone     bool   // it last ran alone, and no new server can copy its data before it restarts
 	Restored       string // see safety.Server.Restored; only known if another server may have the same files
 }
 
