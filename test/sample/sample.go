@@ -1,11 +1,27 @@
-// Package sample chooses between the sample of a long test, which make test and CI run, and all its cases, which
-// make test-all runs. The sample is the same in every run. The test of a fixed bug always belongs to it.
+// Package sample marks the cases of long suites. The integration tier runs those that are not omitted. The runner
+// then tries some of the others, in an order that follows from the commit, and make qualify runs all of them.
 package sample
 
 import (
+	"hash/fnv"
+	"os"
+	"strconv"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/need"
+)
+
+const (
+	// SeedVariable names the environment variable with the seed of the commit, a decimal number.
+	SeedVariable = "ZKCTL_TEST_SEED"
+
+	// CaseAttr is the attribute of a test that can run without its siblings. Its value is one of the kinds below.
+	CaseAttr = "case"
+
+	// These are the kinds of cases.
+	KindAlways  = "always"  // runs in the integration tier
+	KindSampled = "sampled" // runs in the samples of some commits
+	KindLong    = "long"    // runs only with all cases
 )
 
 // All reports whether tests run all their cases.
@@ -19,10 +35,54 @@ func Or[T comparable](some, all T) T {
 	return some
 }
 
-// Omit skips a case that is not in the sample.
+// Case marks a subtest that can run without its siblings, so that an interrupted run need not repeat it. Unless always
+// is set, it is omitted as by [Omit].
+func Case(t testing.TB, always bool) {
+	t.Helper()
+	if !always {
+		Omit(t)
+		return
+	}
+	t.Attr(CaseAttr, KindAlways)
+}
+
+// Omit leaves a case to the samples. It must take at most two minutes, and need only what the integration tier installs.
+// Call it before the case sets anything up.
 func Omit(t testing.TB) {
 	t.Helper()
+	omit(t, KindSampled)
+}
+
+// Long is [Omit] for a case that takes too long for a sample, or needs more than the integration tier installs.
+func Long(t testing.TB) {
+	t.Helper()
+	omit(t, KindLong)
+}
+
+func omit(t testing.TB, kind string) {
+	t.Helper()
+	t.Attr(CaseAttr, kind)
 	if !All() {
-		t.Skip("not in the sample: run make test-all, or set ZKCTL_TEST_TIER=all")
+		t.Skip("not in the integration tier: set ZKCTL_TEST_TIER=all")
 	}
+}
+
+// Seed returns the seed that the runner has derived from the commit, or 1 without the runner.
+func Seed() uint64 {
+	text := os.Getenv(SeedVariable)
+	if text == "" {
+		return 1
+	}
+	seed, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		panic(SeedVariable + "=" + text + " is not a decimal number")
+	}
+	return seed
+}
+
+// OneIn reports true for about one of n names. The choice changes with [Seed].
+func OneIn(n uint64, name string) bool {
+	hash := fnv.New64a()
+	hash.Write([]byte(strconv.FormatUint(Seed(), 10) + name))
+	return hash.Sum64()>>32%n == 0
 }
