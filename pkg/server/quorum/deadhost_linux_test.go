@@ -3,10 +3,10 @@ package quorum
 import (
 	"net"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 )
 
@@ -29,14 +29,13 @@ func deadHost(t *testing.T, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for range 10 {
-		conn, err := net.DialTimeout("tcp", address, 100*time.Millisecond)
-		if err != nil {
-			return
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-	}
-	t.Skip("this kernel accepts connections to a full queue")
+	conn, err := net.DialTimeout("tcp", address, patience) // the queue has room for one
+	testutil.Must(t, err)
+	t.Cleanup(func() { _ = conn.Close() })
+	waitFor(t, "the queue is full", func() bool {
+		n, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+		return n > 0
+	})
 }
 
 // A host that does not answer must not delay other servers. While it is dialed, votes are

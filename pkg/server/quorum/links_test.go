@@ -24,14 +24,14 @@ func TestLongSnapshot(t *testing.T) {
 	leader := e.leader()
 	e.write(leader, 5, "x")
 	for _, proxies := range net[1] {
-		proxies[0].setPace(17 * time.Millisecond) // per 32 KiB, more than four seconds in total
+		proxies[0].setPace(17 * time.Millisecond) // before each of at least 256 pieces, so more than four seconds on any machine
 	}
 	begin := time.Now()
 	e.start(1)
 	e.leader()
 	e.equal()
 	if took := time.Since(begin); took < 4*time.Second {
-		t.Skipf("the transfer took %s only: nothing is shown", took)
+		t.Errorf("the transfer took only %s: the snapshot has not passed the slow proxy", took)
 	}
 	if s := e.servers[1]; s.received != 1 || s.installs != 1 {
 		t.Errorf("%d snapshots were received and %d installed, want 1", s.received, s.installs)
