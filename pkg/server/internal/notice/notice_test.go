@@ -1,6 +1,7 @@
 package notice
 
 import (
+	"encoding/json"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -125,5 +126,13 @@ func TestRound(t *testing.T) {
 		if s.round(func(string, Notice) Answer { return Silent }); len(s.Conditions.List()) > 0 {
 			t.Errorf("%s: the conflict outlasts the servers", name)
 		}
+	}
+}
+
+func TestReleasedOutagesAreReadWhole(t *testing.T) {
+	for _, file := range testutil.Glob(t, "../../../../test/released/testdata/files/*/operated/"+OutagesName, 1) {
+		read, err := json.Marshal(LoadOutages(file, 0).state)
+		testutil.Must(t, err)
+		testutil.Contains(t, string(read), strings.Trim(string(testutil.ReadFile(t, file)), "{}\n"))
 	}
 }

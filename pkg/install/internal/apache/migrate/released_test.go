@@ -12,7 +12,7 @@ import (
 
 // TestReleasedRecord reads the records of released versions, and writes them without a loss.
 func TestReleasedRecord(t *testing.T) {
-	dirs, err := filepath.Glob("../../../../../test/released/testdata/files/*/migrated")
+	dirs, err := filepath.Glob("../../../../../test/released/testdata/files/*/migrated*")
 	if err != nil || len(dirs) == 0 {
 		t.Fatal(dirs, err)
 	}

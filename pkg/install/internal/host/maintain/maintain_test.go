@@ -1,9 +1,15 @@
 package maintain
 
 import (
+	"encoding/json"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
 )
 
 // noteOfFormat1 is from a roll with --run true --reboot.
@@ -34,5 +40,15 @@ func TestState(t *testing.T) {
 		if s.Worked(test.job) != test.worked || slices.Equal(s.Note.Finished, []string{"zk1"}) != test.finished || s.PID != test.pid {
 			t.Errorf("%s: %+v", name, s)
 		}
+	}
+}
+
+// TestReleasedNote continues a restart --run true of a release.
+func TestReleasedNote(t *testing.T) {
+	for _, file := range testutil.Glob(t, "../../../../../test/released/testdata/files/*/operated/note.json", 1) {
+		s := Parse(testutil.Run(t, exec.Command("sh", "-c", StateScript, "sh", filepath.Dir(file))))
+		read, err := json.Marshal(s.For(Job{Run: "true"}, s.Note.Time).Note)
+		testutil.Must(t, err)
+		testutil.Contains(t, string(read), strings.Trim(string(testutil.ReadFile(t, file)), "{}\n"))
 	}
 }
