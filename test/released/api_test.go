@@ -8,6 +8,7 @@ import (
 	"go/types"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,9 @@ import (
 // TestReleasedGoAPI compares the packages that other programs may import with testdata/go-api.txt.
 func TestReleasedGoAPI(t *testing.T) {
 	api := describe(compiled(t))
+	for _, message := range api.refused(lines(t, "testdata/go-api.txt")) {
+		t.Error("go-api: " + message) // check adds nothing after an error
+	}
 	check(t, "testdata", "go-api", "programs that import the package", api.lines, api.missing)
 }
 
@@ -101,5 +105,36 @@ func TestReleasedGoAPINoticesBreaks(t *testing.T) {
 				t.Errorf("missing %q, want %q", missing, c.lost)
 			}
 		})
+	}
+}
+
+func TestReleasedGoAPIRefusesAdditions(t *testing.T) {
+	const name, leak = ": a new exported name", ": uses the internal type internal/b."
+	const b, old = "internal/b: type T struct{}; type U struct{}", `: import "@internal/b"; var Old b.T; type S struct{}; type u struct{}; var V u; `
+	const tree, a = "pkg/server/tree" + old, "pkg/a" + old
+	added := regexp.MustCompile(`<.*>`)
+	for source, want := range map[string]string{ // the release lacks what is in angle brackets
+		tree + "<func F() {}>":                                   "pkg/server/tree.F" + name,
+		tree + "<const C = 1>":                                   "pkg/server/tree.C" + name,
+		tree + "<type A = S>":                                    "pkg/server/tree.A" + name,
+		tree + "<func (*S) M() {}>":                              "pkg/server/tree.S.M" + name,
+		tree + "<func (u) M() {}>":                               "_.u.M" + name,
+		tree + "type T struct{ <F int> }":                        "pkg/server/tree.T.F" + name,
+		tree + "<func f(b.U) {}>":                                "",
+		"pkg/<server/>new:":                                      "pkg/server/new" + name,
+		"pkg/server/internal/a: <func F() {}>":                   "",
+		"pkg/server/servertest: <func F() {}>":                   "",
+		"pkg/server" + old + "<func F(b.T) {}>":                  "pkg/server.F" + leak + "T",
+		a + "<func (S) M([]*b.U) {}>":                            "pkg/a.S.M" + leak + "U",
+		a + "<func (u) M(b.U) {}>":                               "_.u.M" + leak + "U",
+		a + "<var W map[int]func() b.U>":                         "pkg/a.W" + leak + "U",
+		a + "type T struct{ <F b.U> }":                           "pkg/a.T.F" + leak + "U",
+		a + "<type T = b.T; type U = b.U; func F(b.T, U, u) {}>": "",
+	} {
+		released := apiOf(t, []string{b, added.ReplaceAllString(source, "")}).lines
+		got := strings.Join(apiOf(t, []string{b, strings.NewReplacer("<", "", ">", "").Replace(source)}).refused(released), "\n")
+		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("%s: refused %q, want %q", source, got, want)
+		}
 	}
 }

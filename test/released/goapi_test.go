@@ -1,6 +1,7 @@
 package released
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"regexp"
@@ -24,6 +25,8 @@ type goAPI struct {
 	names map[*types.TypeName]string
 	// aliases maps the other names of a type to that name.
 	aliases map[string]string
+	// homes has the package of each type that is listed as "_.Name".
+	homes   map[string]string
 	pending []*types.Named // these have a name, but no lines yet
 }
 
@@ -43,7 +46,7 @@ func qualified(o types.Object) string {
 
 // describe returns the API of the public packages among pkgs.
 func describe(pkgs []*types.Package) *goAPI {
-	a := &goAPI{names: map[*types.TypeName]string{}, aliases: map[string]string{}}
+	a := &goAPI{names: map[*types.TypeName]string{}, aliases: map[string]string{}, homes: map[string]string{}}
 	var objects []types.Object
 	for _, p := range pkgs {
 		if !isPublic(p.Path()) {
@@ -70,22 +73,52 @@ func describe(pkgs []*types.Package) *goAPI {
 	return a
 }
 
+var qualifiedName = regexp.MustCompile(`[\w/-]+\.\w+`)
+
+// resolve replaces each name of a type by the one under which it is listed.
+func (a *goAPI) resolve(line string) string {
+	return qualifiedName.ReplaceAllStringFunc(line, func(n string) string { return cmp.Or(a.aliases[n], n) })
+}
+
 // missing returns the lines of from that are not in list under any name of their types.
 func (a *goAPI) missing(from, list []string) []string {
-	name := regexp.MustCompile(`[\w/-]+\.\w+`)
-	resolve := func(line string) string {
-		return name.ReplaceAllStringFunc(line, func(n string) string {
-			if listed, ok := a.aliases[n]; ok {
-				return listed
-			}
-			return n
-		})
-	}
 	has := make(map[string]bool, len(list))
 	for _, line := range list {
-		has[resolve(line)] = true
+		has[a.resolve(line)] = true
 	}
-	return slices.DeleteFunc(slices.Clone(from), func(line string) bool { return has[resolve(line)] })
+	return slices.DeleteFunc(slices.Clone(from), func(line string) bool { return has[a.resolve(line)] })
+}
+
+// isWorking reports whether a package is public, but exists for the server's own use.
+func isWorking(pkg string) bool {
+	forOthers := []string{"pkg/server/config", "pkg/server/servertest", "pkg/server/zab"}
+	return strings.HasPrefix(pkg, "pkg/server/") && isPublic(module+pkg) && !slices.Contains(forOthers, pkg)
+}
+
+// refused returns a message for each name that is not released and must not be, because nobody could take it back.
+func (a *goAPI) refused(released []string) (messages []string) {
+	known, seen := map[string]bool{}, map[string]bool{}
+	for _, line := range released {
+		name, _, _ := strings.Cut(line, ": ")
+		known[name], known[a.resolve(name)], seen[a.resolve(line)] = true, true, true
+	}
+	for _, line := range a.lines {
+		name, fact, _ := strings.Cut(line, ": ")
+		pkg, _, _ := strings.Cut(name, ".")
+		home, hidden := a.homes[qualifiedName.FindString(name)]
+		if !known[name] && isWorking(cmp.Or(home, pkg)) {
+			messages = append(messages, name+": a new exported name in a working package of the server. It would be promised forever. "+
+				"Unexport it, or put it into a package below pkg/server/internal.")
+		}
+		for _, used := range qualifiedName.FindAllString(fact, -1) {
+			// The internal types that a release has exposed may go on using each other.
+			if strings.Contains("/"+cmp.Or(a.homes[used], used)+"/", "/internal/") && !seen[a.resolve(line)] && (!hidden || !known[used]) {
+				messages = append(messages, fmt.Sprintf("%s: uses the internal type %s, which would be promised forever. "+
+					"Use a public type, give this one a public name with an alias, or unexport the name.", name, strings.Replace(used, "_", a.homes[used], 1)))
+			}
+		}
+	}
+	return slices.Compact(messages)
 }
 
 func (a *goAPI) add(name, fact string) { a.lines = append(a.lines, name+": "+fact) }
@@ -236,7 +269,7 @@ func (a *goAPI) named(t *types.Named) string {
 	}
 	if !ok && isHidden(t.Obj()) {
 		name = "_." + t.Obj().Name()
-		a.names[t.Obj()] = name
+		a.names[t.Obj()], a.homes[name] = name, strings.TrimPrefix(t.Obj().Pkg().Path(), module)
 		a.pending = append(a.pending, t.Origin())
 	}
 	if args := t.TypeArgs(); args.Len() > 0 {
