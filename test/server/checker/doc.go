@@ -12,7 +12,8 @@
 //   - all servers must have the same tree.
 //
 // TestRestartsInPlace restarts servers that keep their connections, under
-// clients with pipelines, half-sent frames and slow reads. -checker.restarts
+// clients with pipelines, half-sent frames and slow reads. Each restart meets a
+// connection with unsent answers and a part of a request. -checker.restarts
 // says how often. TestKilledInRestart kills a server at each step of that.
 //
 // TestNemesis does the same with installed servers, each on its own host, which

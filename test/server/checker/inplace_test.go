@@ -3,6 +3,7 @@ package checker
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -46,8 +47,8 @@ func manners() []manner {
 	return []manner{
 		{"pipeline", same, (*stream).round},
 		{"half-sent frames", func(c net.Conn) net.Conn { return trickle{c, 7} }, (*stream).round},
-		{"half-sent large frames", func(c net.Conn) net.Conn { return trickle{c, 9000} }, (*stream).largeRound},
-		{"slow reader", func(c net.Conn) net.Conn { return slowReader{c} }, (*stream).largeRound},
+		{"half-sent large frames", func(c net.Conn) net.Conn { return trickle{c, 9000} }, func(s *stream) error { return s.largeRound(1) }},
+		{"slow reader", func(c net.Conn) net.Conn { return slowReader{c} }, func(s *stream) error { return s.largeRound(manyReads) }},
 		{"one write at a time", same, (*stream).loneRound},
 	}
 }
@@ -74,24 +75,60 @@ func (c slowReader) Read(b []byte) (int, error) {
 	return c.Conn.Read(b[:min(len(b), 64<<10)])
 }
 
-// largeRound writes a large value, and reads it more often than a socket's buffers hold.
-func (s *stream) largeRound() error {
+// manyReads of a large value are more than a socket's buffers hold, but the server gets the requests with one read.
+const manyReads = 80
+
+// large returns a write of a large value, and reads of it.
+func (s *stream) large(reads int) []request {
 	value := bytes.Repeat(fmt.Appendf(nil, "%10d", s.xid), 10<<10)
-	requests := []request{{proto.OpSetData, proto.SetDataRequest{Path: s.own, Data: value, Version: -1}.Append(nil),
-		func(d *jute.Decoder) error { return s.view.sawOwn(versionIn(d), 1) }}}
-	reads := 1
-	if _, slow := s.conn.(slowReader); slow {
-		reads = 80
+	write := request{proto.OpSetData, proto.SetDataRequest{Path: s.own, Data: value, Version: -1}.Append(nil),
+		func(d *jute.Decoder) error { return s.view.sawOwn(versionIn(d), 1) }}
+	read := request{proto.OpGetData, proto.PathWatch{Path: s.own}.Append(nil), func(d *jute.Decoder) error {
+		if !bytes.Equal(d.Buffer(), value) {
+			return fmt.Errorf("%w: another value than the one that was written", errWrong)
+		}
+		return s.view.sawOwn(versionIn(d), 0)
+	}}
+	return append([]request{write}, slices.Repeat([]request{read}, reads)...)
+}
+
+func (s *stream) largeRound(reads int) error {
+	return errors.Join(s.exchange(s.large(reads)...), s.round())
+}
+
+// stall leaves a server with answers that it cannot send, and with a part of a request. finish goes on from there.
+func stall(t *testing.T, address string) (finish func() error) {
+	var s *stream
+	var reads []request
+	var rest []byte
+	ensemble.Eventually(t, "a stalled connection", func() bool {
+		conn, err := net.DialTimeout("tcp", address, longTimeout)
+		testutil.Must(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		s = &stream{conn: conn, in: bufio.NewReader(conn), timeout: longTimeout}
+		if err = s.open(); err == nil {
+			reads = s.large(manyReads)
+			err, reads = s.exchange(reads[0]), reads[1:]
+		}
+		if err == nil {
+			out := s.frames(reads)
+			cut := len(out) - 1 - rand.IntN(len(out)/manyReads-1)
+			_, err = conn.Write(out[:cut])
+			err, rest = errors.Join(err, s.expect(reads[:1])), out[cut:] // so the server has read them
+		}
+		if errors.Is(err, errWrong) {
+			t.Fatal(err)
+		}
+		return err == nil // an election may have closed it
+	})
+	return func() error {
+		defer s.conn.Close()
+		_, err := s.conn.Write(rest)
+		if err = cmp.Or(err, s.expect(reads[1:])); err != nil {
+			return err
+		}
+		return s.round()
 	}
-	for range reads {
-		requests = append(requests, request{proto.OpGetData, proto.PathWatch{Path: s.own}.Append(nil), func(d *jute.Decoder) error {
-			if !bytes.Equal(d.Buffer(), value) {
-				return fmt.Errorf("%w: another value than the one that was written", errWrong)
-			}
-			return s.view.sawOwn(versionIn(d), 0)
-		}})
-	}
-	return errors.Join(s.exchange(requests...), s.round())
 }
 
 // loneRound waits for each of its writes, so that a poller may take the connection.
@@ -154,6 +191,8 @@ func newCrowd(t *testing.T, e *ensemble.Ensemble) *crowd {
 		}
 	}
 	c.end = func() {
+		rec.awaitOne(t)
+		c.log.awaitEach(t)
 		stop()
 		clients.Wait()
 		judge(t, rec.ops)
@@ -225,6 +264,8 @@ func forLongSessions(config map[string]string) map[string]string {
 	return config
 }
 
+var passedOn = regexp.MustCompile(`unread=\d+ unsent=\d+`)
+
 func checkRestarts(t *testing.T, e *ensemble.Ensemble, n int) {
 	sockets := make(map[int]int)
 	for sid := 1; sid <= e.Len(); sid++ {
@@ -232,13 +273,25 @@ func checkRestarts(t *testing.T, e *ensemble.Ensemble, n int) {
 	}
 	c := newCrowd(t, e)
 	var opened, failed atomic.Int64
+	lost := make(map[string]int64)
 	for i := range n {
 		sid := 1 + i%e.Len()
 		ctx, stop := context.WithCancel(t.Context())
 		var arriving sync.WaitGroup
 		arriving.Go(func() { arrive(ctx, e.Addr(sid), &c.log, &opened, &failed) })
-		pid := e.PID(sid)
+		pid, finish := e.PID(sid), stall(t, e.Addr(sid))
 		testutil.Must(t, e.RestartInPlace(sid))
+		switch err := finish(); {
+		case errors.Is(err, errWrong) || errors.Is(err, os.ErrDeadlineExceeded):
+			t.Errorf("the stalled connection to server %d: %v", sid, err)
+		case err != nil:
+			lost["stalled"]++
+		default:
+			passed := passedOn.FindAllString(e.Log(sid), -1)
+			if len(passed) != 1+i/e.Len() || strings.Contains(passed[len(passed)-1], "=0") {
+				t.Errorf("restart %d did not pass both kinds of bytes on: server %d logged %q", i+1, sid, passed)
+			}
+		}
 		c.awaitRounds()
 		stop()
 		arriving.Wait()
@@ -246,7 +299,6 @@ func checkRestarts(t *testing.T, e *ensemble.Ensemble, n int) {
 			t.Fatalf("server %d has another process", sid)
 		}
 	}
-	lost := make(map[string]int64)
 	for _, ss := range c.streams {
 		lost[ss.name] += ss.lost.Load()
 	}
@@ -259,15 +311,6 @@ func checkRestarts(t *testing.T, e *ensemble.Ensemble, n int) {
 	}
 	if failed.Load() > int64(n/3) {
 		t.Errorf("%d new clients got no session in %d restarts", failed.Load(), n)
-	}
-	for _, kind := range []string{"unread", "unsent"} {
-		passed := 0
-		for sid := range sockets {
-			passed += len(regexp.MustCompile(kind+"=[1-9]").FindAllString(e.Log(sid), -1))
-		}
-		if t.Logf("%d restarts passed %s bytes on", passed, kind); passed == 0 && n >= *restarts {
-			t.Errorf("no restart passed %s bytes on", kind)
-		}
 	}
 	sameTrees(t, processes{e})
 	for sid, before := range sockets {

@@ -170,9 +170,14 @@ func (s *stream) frames(requests []request) (out []byte) {
 }
 
 // exchange reads while it sends, because the server may wait for that.
-func (s *stream) exchange(requests ...request) (err error) {
+func (s *stream) exchange(requests ...request) error {
 	conn, out := s.conn, s.frames(requests)
 	go func() { _, _ = conn.Write(out) }() // after an error, the read fails too
+	return s.expect(requests)
+}
+
+// expect reads and checks the answers to requests.
+func (s *stream) expect(requests []request) (err error) {
 	for err == nil && len(requests) > 0 {
 		var d *jute.Decoder
 		if d, err = s.read(); err != nil {

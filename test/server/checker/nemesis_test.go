@@ -204,6 +204,8 @@ func TestNemesis(t *testing.T) {
 	defer stop()
 	clients, conns := work(ctx, t, f, r, rec, &l)
 	disturb(t, f, r, f.nemesisFaults(), *flags.nemesis)
+	rec.awaitOne(t)
+	l.awaitEach(t)
 	stop()
 	clients.Wait()
 	judge(t, rec.ops)

@@ -35,6 +35,15 @@ func (r *recorder) add(op porcupine.Operation) {
 	r.ops = append(r.ops, op)
 }
 
+// awaitOne waits until an operation has succeeded. Faults on a busy machine may leave no time for that.
+func (r *recorder) awaitOne(t *testing.T) {
+	ensemble.Eventually(t, "an operation to succeed", func() bool {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return count(r.ops).done > 0
+	})
+}
+
 // A worker is a client that uses registers.
 type worker struct {
 	id    int
@@ -158,6 +167,7 @@ func checkRegisters(t *testing.T, servers int, config map[string]string, faults 
 		clients.Go(func() { w.run(ctx) })
 	}
 	disturb(t, on, r, faults(e), *flags.duration)
+	rec.awaitOne(t)
 	stop()
 	clients.Wait()
 	judge(t, rec.ops)

@@ -43,6 +43,15 @@ func (l *log) fault(format string, args ...any) {
 	l.faults = append(l.faults, fmt.Sprintf(format, args...))
 }
 
+// awaitEach waits until there is something of each kind to judge. A session that was lost can hold the lock for long.
+func (l *log) awaitEach(t *testing.T) {
+	ensemble.Eventually(t, "a number, and a write under the lock", func() bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return len(l.tickets) > 0 && len(l.entries) > 0
+	})
+}
+
 // wrong returns the errors that the clients saw. It is also an error if they
 // saw nothing.
 func (l *log) wrong() []string {
@@ -234,12 +243,7 @@ func TestSequencesAndLocks(t *testing.T) {
 		return kept.Load() >= int64(e.Len())
 	})
 	t.Logf("connections were kept %d times", kept.Load())
-	// A session that was lost early can hold the lock until now.
-	ensemble.Eventually(t, "a write under the lock", func() bool {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return len(l.entries) > 0
-	})
+	l.awaitEach(t)
 	stop()
 	clients.Wait()
 	judgeLog(t, on, &l, conns)
