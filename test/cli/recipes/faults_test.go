@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,10 +41,12 @@ func TestHoldersUnderFaults(t *testing.T) {
 	// A holder writes for about a second.
 	work := "for i in 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9 0 1 2 3 4 5 6 7 8 9; do echo $ZKCTL_LOCK_TOKEN >> " + history + "; sleep 0.03; done"
 	var holders sync.WaitGroup
-	end := time.Now().Add(*duration)
+	working, stop := context.WithCancel(t.Context())
+	defer holders.Wait()
+	defer stop()
 	for range 3 {
 		holders.Go(func() {
-			for time.Now().Before(end) {
+			for working.Err() == nil {
 				var stderr bytes.Buffer
 				cmd := zkctl(t, "lock", "/lock", "--servers", e.ConnectString(), "--timeout", "60s", "--session-timeout", sessionTimeout.String(), "--", "sh", "-c", work)
 				cmd.Stderr = &stderr
@@ -61,11 +65,10 @@ func TestHoldersUnderFaults(t *testing.T) {
 	c := open(t, e)
 	faults := []func(){
 		func() { // a holder that is suspended for longer than its session
-			if pid := holder(t, c); pid != 0 {
-				_ = syscall.Kill(pid, syscall.SIGSTOP)
-				time.Sleep(sessionTimeout * 5 / 4)
-				_ = syscall.Kill(pid, syscall.SIGCONT)
-			}
+			pid := holder(t, c)
+			_ = syscall.Kill(pid, syscall.SIGSTOP)
+			time.Sleep(sessionTimeout * 5 / 4)
+			_ = syscall.Kill(pid, syscall.SIGCONT)
 		},
 		func() {
 			leader := e.WaitLeader()
@@ -79,11 +82,7 @@ func TestHoldersUnderFaults(t *testing.T) {
 			e.WaitLeader(leader)
 			e.Heal()
 		},
-		func() {
-			if pid := holder(t, c); pid != 0 {
-				_ = syscall.Kill(pid, syscall.SIGKILL)
-			}
-		},
+		func() { _ = syscall.Kill(holder(t, c), syscall.SIGKILL) },
 		func() {
 			leader := e.WaitLeader()
 			e.Pause(leader)
@@ -91,10 +90,15 @@ func TestHoldersUnderFaults(t *testing.T) {
 			e.Resume(leader)
 		},
 	}
-	for i := 0; time.Now().Before(end); i++ {
+	for i, end := 0, time.Now().Add(*duration); i < len(faults) || time.Now().Before(end); i++ {
 		faults[i%len(faults)]()
 		e.WaitAll()
 	}
+	ensemble.Eventually(t, "three holders to have written", func() bool {
+		text, _ := os.ReadFile(history) // the first one creates it
+		return len(slices.Compact(strings.Split(string(text), "\n"))) > 3
+	})
+	stop()
 	holders.Wait()
 	text := testutil.ReadFile(t, history)
 	var last, number int64
@@ -108,9 +112,6 @@ func TestHoldersUnderFaults(t *testing.T) {
 		}
 		last = token
 	}
-	if number < 3 {
-		t.Errorf("only %d holders in %v", number, *duration)
-	}
 	t.Logf("%d holders", number)
 }
 
@@ -119,17 +120,20 @@ func open(t *testing.T, e *ensemble.Ensemble) *client.Client {
 	return zkclient.Open(t, client.Config{Servers: e.Addrs()})
 }
 
-// holder returns the process that holds the lock, or 0 if nobody does.
+// holder waits until a process holds the lock, and returns it.
 func holder(t *testing.T, c *client.Client) int {
 	ctx, cancel := context.WithTimeout(t.Context(), ensemble.Patience)
 	defer cancel()
-	list, err := recipes.Queue(ctx, c, "/lock")
-	if err != nil || len(list) == 0 {
-		return 0
-	}
+	var data []byte
+	ensemble.Eventually(t, "a holder", func() bool {
+		if list, err := recipes.Queue(ctx, c, "/lock"); err == nil && len(list) > 0 {
+			data = list[0].Data
+		}
+		return data != nil
+	})
 	var who struct{ PID int }
-	if err := json.Unmarshal(list[0].Data, &who); err != nil {
-		t.Errorf("%s: %v", list[0].Data, err)
+	if err := json.Unmarshal(data, &who); err != nil || who.PID <= 0 {
+		t.Fatalf("%s: %v", data, err)
 	}
 	return who.PID
 }
