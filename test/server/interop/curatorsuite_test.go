@@ -2,50 +2,83 @@ package interop
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/maven"
+	"github.com/zkctl/zkctl/test/sample"
 )
+
+const curatorRecipes = "org.apache.curator.framework.recipes."
 
 // TestCuratorSuite runs the tests that Curator publishes for its recipes, with zkctl in the place of each server that they start.
 func TestCuratorSuite(t *testing.T) {
-	needMatrix(t)
-	const group, version = "org.apache.curator:curator-", ":5.9.0"
-	const recipes = "org.apache.curator.framework.recipes."
+	for _, name := range []string{"atomic", "barriers", "cache", "leader", "locks", "nodes", "queue", "shared", "watch"} {
+		t.Run(name, func(t *testing.T) {
+			sample.Long(t)
+			t.Parallel() // they mostly sleep
+			checkCurator(t, "--select-package", curatorRecipes+name,
+				"--exclude-classname", curatorRecipes+"leader.TestLeaderSelectorEdges") // it puts a Java class into the server
+		})
+	}
+}
+
+// checkCurator runs some of Curator's tests. Some race with their own threads, so one that passes at the second try is
+// excused if it also fails with Apache's servers, with the same exception at the same line.
+func checkCurator(t *testing.T, selection ...string) {
+	const group, version, triesWithApache = "org.apache.curator:curator-", ":5.9.0", 20
 	path := maven.ClassPath(t, group+"recipes"+version, group+"recipes"+version+":tests", group+"framework"+version+":tests", group+"test"+version,
 		"org.junit.platform:junit-platform-console-standalone:1.10.2", "org.apache.commons:commons-math:2.2", "org.assertj:assertj-core:3.23.1",
 		"org.awaitility:awaitility:4.1.1", "org.slf4j:slf4j-nop:1.7.36", "org.slf4j:slf4j-api:1.7.36",
 		"-org.junit.jupiter:*", "-ch.qos.logback:*", "-io.netty:netty-tcnative-boringssl-static")
-	java := compile(t, "Curator's tests", path, "curator/ZooKeeperServerEmbeddedAdapter").args
-	for _, name := range []string{"atomic", "barriers", "cache", "leader", "locks", "nodes", "queue", "shared", "watch"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel() // they mostly sleep
-			out, err := runJUnit(t, java, "--select-package", recipes+name,
-				"--exclude-classname", recipes+"leader.TestLeaderSelectorEdges") // it puts a Java class into the server
-			if err == nil {
-				return
-			}
-			// Some tests race with their own threads, so Curator's CI repeats failures, too.
-			var again []string
-			for _, m := range regexp.MustCompile(`className = '(.+?)', methodName = '(.+?)'`).FindAllStringSubmatch(out, -1) {
-				again = append(again, "--select-method="+m[1]+"#"+m[2])
-			}
-			if len(again) > 0 {
-				t.Logf("these failures are repeated once:\n%s", out)
-				out, err = runJUnit(t, java, again...)
-			}
-			if err != nil {
-				t.Fatalf("%v\n%s", err, out)
-			}
-		})
+	ours, apache := compile(t, "Curator's tests", path, "curator/ZooKeeperServerEmbeddedAdapter").args, javaProgram(path, "")
+	out, err := runJUnit(t, ours, selection...)
+	if err == nil {
+		return
 	}
+	t.Logf("the first try:\n%s", out)
+	failures := junitFailures(out)
+	if !strings.Contains(out, fmt.Sprintf("Failures (%d):", len(failures))) {
+		t.Fatalf("something else than a test method has failed: %v", err)
+	}
+	for _, f := range failures {
+		if out, err := runJUnit(t, ours, "--select-method", f.method); err != nil {
+			t.Errorf("%s has failed twice: %v\n%s", f.method, err, out)
+			continue
+		}
+		same := false
+		for try := 0; try < triesWithApache && !same; try++ {
+			out, _ := runJUnit(t, apache, "--select-method", f.method) // the output tells
+			same = slices.Contains(junitFailures(out), f)
+		}
+		t.Attr("flaky", fmt.Sprintf("%s passed at the second try, after %s; the same with Apache's servers: %t", f.method, f.how, same))
+		if !same {
+			t.Errorf("%s passed only at the second try, and did not fail like that in %d tries with Apache's servers", f.method, triesWithApache)
+		}
+	}
+}
+
+type junitFailure struct{ method, how string }
+
+// junitFailures returns the methods that have failed, each with the class of its exception. The line of the test follows
+// if it is among the frames that JUnit prints.
+func junitFailures(out string) (all []junitFailure) {
+	head := regexp.MustCompile(`^className = '(.+?)', methodName = '(.+?)', methodParameterTypes = '(.*?)'\]\s+=> ([\w.$]+)`)
+	line := regexp.MustCompile(`\(Test\w+\.java:\d+\)`)
+	for part := range strings.SplitSeq(out, "MethodSource [") {
+		if m := head.FindStringSubmatch(part); m != nil {
+			all = append(all, junitFailure{m[1] + "#" + m[2] + "(" + m[3] + ")", m[4] + line.FindString(part)})
+		}
+	}
+	return all
 }
 
 // runJUnit runs the selected tests in the place of the main class of a Java command.
