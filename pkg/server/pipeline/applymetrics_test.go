@@ -12,6 +12,7 @@ func TestWaitingIsMeasured(t *testing.T) {
 	f := leader(t, nil)
 	c, other := f.connect(), f.connect()
 	a, s := &f.p.m.Applying, &f.p.stats
+	eventually(t, "the batches of the handshakes are over", func() bool { return a.BatchTime.Count() == a.Waiting.Count() })
 	f.p.m.Reset()
 	other.must(proto.OpGetData, watched("/", false))
 	f.consensus.holding(true)
