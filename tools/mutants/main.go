@@ -1,7 +1,7 @@
 // Command mutants breaks zkctl on purpose, one way after the other, and checks
 // that a test fails each time. It runs in the repository's root.
 //
-//	go run ./tools/mutants [-run REGEXP]
+//	go run ./tools/mutants [-run REGEXP] [-done FILE]
 //
 // No file is changed: the compiler is handed other contents (go build -overlay). A
 // mutant that survives, or that does not compile, or whose place in the code is not
@@ -29,16 +29,17 @@ import (
 
 func main() {
 	run := flag.String("run", "", "only the mutants whose names match this expression")
+	done := flag.String("done", "", "note each tried mutant in this `file`, and take the outcome of those that it has from there")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := all(ctx, *run); err != nil {
+	if err := all(ctx, *run, *done); err != nil {
 		fmt.Fprintln(os.Stderr, "mutants:", err)
 		os.Exit(1)
 	}
 }
 
-func all(ctx context.Context, run string) error {
+func all(ctx context.Context, run, done string) error {
 	wanted, err := regexp.Compile(run)
 	if err != nil {
 		return fmt.Errorf("-run: %w", err)
@@ -49,8 +50,24 @@ func all(ctx context.Context, run string) error {
 	}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
+	noticed, err := readDone(done)
+	if err != nil {
+		return err
+	}
 	var alive []string
-	for r := range tryAll(ctx, list) {
+	var todo []mutant
+	for _, m := range list {
+		if by, tried := noticed[m.name]; !tried {
+			todo = append(todo, m)
+		} else if by == "" {
+			alive = append(alive, m.name)
+		}
+	}
+	for r := range tryAll(ctx, todo) {
+		if ctx.Err() == nil && r.err == nil {
+			noticed[r.name] = r.by
+			r.err = writeDone(done, noticed)
+		}
 		switch {
 		case ctx.Err() != nil:
 			continue
@@ -71,6 +88,33 @@ func all(ctx context.Context, run string) error {
 	}
 	fmt.Printf("%d mutants, all of them noticed\n", len(list))
 	return nil
+}
+
+// readDone returns, for each mutant that an earlier run has tried, the test that noticed it.
+func readDone(file string) (map[string]string, error) {
+	noticed := map[string]string{}
+	text, err := os.ReadFile(file)
+	if file == "" || errors.Is(err, os.ErrNotExist) {
+		return noticed, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return noticed, json.Unmarshal(text, &noticed)
+}
+
+func writeDone(file string, noticed map[string]string) error {
+	if file == "" {
+		return nil
+	}
+	text, err := json.Marshal(noticed)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(file+".new", text, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(file+".new", file)
 }
 
 // outcome is what became of a mutant.
