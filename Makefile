@@ -9,11 +9,6 @@ DATE     ?= $(shell date -u -d @$(SOURCE_DATE_EPOCH) +'%Y-%m-%d %H:%M UTC')
 LDFLAGS  := -s -w -X 'main.version=$(VERSION)' -X 'main.commit=$(COMMIT)' -X 'main.date=$(DATE)'
 # The name default.pgo would make each test of cmd/zkctl compile all packages again. PGO=off builds without it.
 PGO      ?= cmd/zkctl/server.pgo
-FUZZTIME ?= 30s
-DURATION ?= 60s
-SEEDS    ?= 2000
-HOSTS    ?= 3
-INIT     ?= plain
 SYSTEMS  ?= linux darwin
 ARCHS    ?= amd64 arm64
 DIST     ?= dist
@@ -23,16 +18,17 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(GOFLAGS)
 # Compilers and linters are faster with less garbage collection. Tests run without it.
 FAST := GOGC=400
-# All packages test the same program, which test-binary links once.
-RUNNER := ZKCTL_TEST_BINARY='$(CURDIR)/bin/test/zkctl' $(FAST) bin/test/runner
 TESTFLAGS := -exec 'env -u GOGC' -vet=off -count=1
-PKGS ?= ./...
 
-# These targets need more than Go. See test/need.
-test-integration race-packages race-servers checker simulate e2e nemesis undo migration operations operators soak findings host-faults fuzz golden: export ZKCTL_TEST_TIER := integration
-test-all matrix mutants: export ZKCTL_TEST_TIER := all
+# The commands of the suites, and the defaults of DURATION, SEEDS and the like, are in tools/runner/suites.go.
+# $(call runner,COMMAND,TARGETS) makes the targets after the runner has hashed the source.
+runner = bin/test/runner $(1) -prepare 'make --no-print-directory $(2)' $(if $(SEED),-seed '$(SEED)') \
+  $(if $(RECORD),-record='$(RECORD)') $(if $(PKGS),-packages '$(PKGS)')
+# Suites with all their cases test the program as it is released. The tiers save the time to compile it twice.
+RELEASED := test-binary TEST_PGO=$(PGO)
+ALL_DEPS := test-deps ZKCTL_TEST_TIER=all
 
-.PHONY: help build package demo check test test-deps race lint e2e checker mutants nemesis migration operations operators soak findings host-faults bench fuzz golden cover clean simulate matrix
+.PHONY: help build package demo check test test-deps race lint bench golden cover clean
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## /{printf "  %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -56,21 +52,35 @@ SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))
 check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
-test: test-binary ## the tests that need only Go: no root, and nothing is installed
-	@$(RUNNER) -name test -p 5 -record $(PKGS) -- $(TESTFLAGS) -timeout 20m; status=$$?; \
-	echo "More tests, as root on Debian: make test-integration (hosts, Apache ZooKeeper, other clients), make test-all (every case; hours)."; exit $$status
+test: runner ## the tests that need only Go: no root, and nothing is installed
+	@echo "More tests, as root on Debian: make verify (what a change concerns), make qualify (everything; hours)."
+	@$(call runner,test,test-binary)
 
-.PHONY: test-integration test-all test-binary race-binary
-test-integration: test-deps test-binary ## what make test leaves out: hosts, Apache's servers, other clients, Kerberos, the browser (root on Debian)
-	@$(RUNNER) -name integration -rest $(PKGS) -- $(TESTFLAGS) -timeout 60m
+.PHONY: test-integration test-sample verify qualify test-status test-all test-binary runner
+test-integration: runner ## what make test leaves out: hosts, Apache's servers, other clients, Kerberos, the browser (root on Debian)
+	@$(call runner,integration,test-deps test-binary)
 
-test-all: test-deps test-binary ## every case and campaign, for hours (root on Debian)
-	@$(RUNNER) -name all -p 2 $(PKGS) -- $(TESTFLAGS) -timeout 0
-	$(MAKE) --no-print-directory -k simulate checker nemesis operators soak undo mutants fuzz
+test-sample: runner ## cases that test-integration has left out, for MINUTES (4) or up to CASES; the commit or SEED chooses them from SUITES (root on Debian)
+	@$(call runner,sample,test-deps test-binary) $(if $(MINUTES),-minutes '$(MINUTES)') $(if $(CASES),-cases '$(CASES)') $(SUITES)
 
-# make test saves the time to compile twice. The other tiers test the program as it is released.
+verify: runner ## lint, and the suites that the change since BASE concerns; 15 minutes (root on Debian)
+	@$(call runner,verify,test-deps test-binary) $(if $(BASE),-base '$(BASE)')
+
+qualify: runner ## all suites, or SUITES, with every case; continues after an interruption; six hours (root on Debian)
+	@$(call runner,qualify,$(ALL_DEPS) $(RELEASED)) $(SUITES)
+
+test-status: runner ## for each suite: passed, flaky, failed, stale or never run
+	@bin/test/runner status
+
+test-all: runner ## like qualify, but from the beginning and without recording (root on Debian)
+	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -name all $(SUITES)
+
+runner:
+	@CGO_ENABLED=0 $(FAST) go build -buildvcs=false -ldflags '-s -w' -o bin/test/ ./tools/runner
+
+# All packages test the same program, which is linked once.
 test-binary:
-	CGO_ENABLED=0 $(FAST) go build $(if $(ZKCTL_TEST_TIER),-pgo=$(PGO)) -ldflags '-s -w' -o bin/test/ ./cmd/zkctl ./tools/runner
+	CGO_ENABLED=0 $(FAST) go build $(if $(TEST_PGO),-pgo=$(TEST_PGO)) -ldflags '-s -w' -o bin/test/ ./cmd/zkctl
 
 test-deps: ## install the Debian packages that the integration tier needs (root)
 	@bash test/deps.sh
@@ -79,23 +89,12 @@ test-deps: ## install the Debian packages that the integration tier needs (root)
 test-jars: test-deps ## download the Java programs of the integration tier now, and not during its tests
 	ZKCTL_TEST_TIER=integration $(FAST) go test $(TESTFLAGS) -p 1 -timeout 30m -run '^TestJars$$' $$(grep -rl --include='*_test.go' '^func TestJars(' ./test | xargs dirname)
 
-# The race detector finds nothing in a package whose code and tests have no sign of concurrency.
-CONCURRENT = $(sort $(dir $(shell grep -rlE --include='*.go' --exclude-dir=testdata \
-  '^[[:space:]]*go |\.Go\b|sync\.|atomic\.|parallel\.|AfterFunc|http\.|chan ' ./pkg ./internal ./inventory ./templates)))
-
-race-binary:
-	CGO_ENABLED=1 $(FAST) go build -race -ldflags '-s -w' -o bin/zkctl-race ./cmd/zkctl
-
 .PHONY: race-packages race-servers
-race: race-packages race-servers ## the packages, and servers under kills, under the race detector (root on Debian)
+race: runner ## the packages, and servers under kills, under the race detector (root on Debian)
+	@$(call runner,run,test-deps test-binary) -name race race-packages race-servers
 
-race-packages: test-deps race-binary test-binary
-	@CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(RUNNER) -name race $(CONCURRENT) -- $(TESTFLAGS) -race -short -timeout 40m
-
-race-servers: race-binary test-binary
-	rm -f bin/race.*
-	GORACE=log_path=$(CURDIR)/bin/race ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-race bin/test/runner -name race-servers ./test/server/checker -- $(TESTFLAGS) -timeout 10m -skip 'TestNemesis|TestRegistersOnThree|TestKilledInRestart'
-	@! cat bin/race.* 2>/dev/null || { echo "the servers raced, see above"; exit 1; }
+race-packages race-servers: runner
+	@$(call runner,run,test-deps test-binary) -name $@ $@
 
 # golangci-lint leaves out the lines that this commit had.
 LINT_SINCE := bddf668
@@ -116,70 +115,34 @@ lint-new:
 	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
 	go run ./tools/lint $(LINT_SINCE) bin/lint.json
 
-e2e: test-deps ## end to end on real hosts in network namespaces (root)
-	go test -timeout 0 -count=1 -v ./test/hosts/e2e/... -both
-
-checker: ## linearizability under leader kills and partitions, for DURATION; 200 restarts in place
-	go test -timeout 40m -count=1 -v -skip TestNemesis ./test/server/checker/... -checker.duration=$(DURATION) -checker.restarts=200
-
-nemesis: DURATION := $(if $(filter file,$(origin DURATION)),10m,$(DURATION))
-nemesis: test-deps ## hosts that lose power, network, disk space and the right time under clients, for DURATION (10m; root) on HOSTS (3) booted by INIT (plain)
-	go run ./tools/datejumps -o bin/zkctl-jumps
-	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl-jumps go test -timeout 0 -count=1 -v -run TestNemesis ./test/server/checker/... -nemesis.duration=$(DURATION) -nemesis.hosts=$(HOSTS) -nemesis.init=$(INIT)
-
-.PHONY: undo
-undo: test-deps ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
-	go test -count=1 -v -run '^TestPlain$$/^undo$$' ./test/hosts/e2e -undo.znodes=100000
-
-migration: test-deps ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
-	go test -timeout 0 -count=1 -v ./test/hosts/migration -migration.all
-
-operations: test-deps ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
-	go test -timeout 0 -count=1 -v ./test/hosts/operations -operations.all -operations.init=$(INIT)
-
-operators: SEEDS := $(if $(filter file,$(origin SEEDS)),200,$(SEEDS))
-operators: test-deps ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (200; root), and a fifth as many each with migrations, with logins and with sick hosts
-	go test -timeout 0 -count=1 -v ./test/hosts/operators -operators.seeds=$(SEEDS) -operators.adopted=$$(($(SEEDS) / 5)) -operators.secured=$$(($(SEEDS) / 5)) -operators.bad=$$(($(SEEDS) / 5))
-
-soak: DURATION := $(if $(filter file,$(origin DURATION)),1h,$(DURATION))
-soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
-	go test -timeout 0 -count=1 -v ./test/server/soak -soak.duration=$(DURATION) -soak.rounds=60 -soak.scale=20
-
-findings: test-deps ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
-	go test -timeout 0 -count=1 -v ./test/hosts/findings -findings.all
-
-host-faults: test-deps ## faults from public reports on hosts: zkctl must name the cause, or be right that it does no harm (root)
-	go test -timeout 0 -count=1 -v ./test/hosts/faults -faults.all
-
-.PHONY: applications
-applications: export ZKCTL_TEST_TIER := all
-applications: test-deps build ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; speed beside Apache ZooKeeper (root)
-	ZKCTL_TEST_BINARY=$(CURDIR)/bin/zkctl go test -timeout 0 -count=1 -v -parallel 2 ./test/server/applications
-
-.PHONY: vm
-vm: CUTS ?= 20
-vm: export ZKCTL_TEST_TIER := integration
-vm: test-deps ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (20) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
-	@bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs
-	go test -timeout 0 -count=1 -v ./test/hosts/vm -vm -vm.cuts=$(CUTS) $(if $(EMULATE),-vm.emulate)
-
-.PHONY: faults stability
-faults: test-deps ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
-	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -parallel 4 -run TestFaults ./test/hosts/halfdead
-
-stability: DURATION := $(if $(filter file,$(origin DURATION)),20m,$(DURATION))
-stability: test-deps ## no election for DURATION (20m; root) in CASE: busy, slow-link or snapshots; without it, in each
+# Each of these targets runs the suite of its name with all cases.
+ON_DEBIAN := e2e nemesis undo migration operations operators findings host-faults applications vm faults stability matrix mutants
+.PHONY: $(ON_DEBIAN) checker soak simulate fuzz
+$(ON_DEBIAN): runner
 	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
-	ZKCTL_TEST_TIER=all go test -timeout 0 -count=1 -v -run 'TestStability/$(CASE)' ./test/hosts/halfdead -stability.duration=$(DURATION)
+	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $@
 
-simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS
-	go test -timeout 0 -count=1 ./test/server/simulation/... -simulation.seeds $(SEEDS)
+checker soak simulate fuzz: runner
+	@$(call runner,run,$(RELEASED)) -v -name $@ $(@:simulate=simulation)
 
-matrix: test-deps ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
-	go test -timeout 0 -count=1 -v -run 'TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|TestSessionKinds|TestAlternating|TestFuzzySync|TestReleases|TestCuratorSuite' ./test/server/interop -interop.matrix
-
-mutants: test-deps ## break the code on purpose, one way after the other: do the tests notice?
-	go run ./tools/mutants
+e2e: ## end to end on real hosts in network namespaces (root)
+checker: ## linearizability under leader kills and partitions, for DURATION (60s); 200 restarts in place
+nemesis: ## hosts that lose power, network, disk space and the right time under clients, for DURATION (10m; root) on HOSTS (3) booted by INIT (plain)
+undo: ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
+migration: ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
+operations: ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
+operators: ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (30; root), and a fifth as many each with migrations, with logins and with sick hosts
+soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
+findings: ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
+host-faults: ## faults from public reports on hosts: zkctl must name the cause, or be right that it does no harm (root)
+applications: ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; speed beside Apache ZooKeeper (root)
+vm: ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (20) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
+faults: ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
+stability: ## no election for DURATION (4m; root) in CASE: busy, slow-link or snapshots; without it, in each
+simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS (2000)
+matrix: ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
+mutants: ## break the code on purpose, one way after the other: do the tests notice?
+fuzz: ## each fuzz target for FUZZTIME (5s)
 
 bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about 20 minutes for the page on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
@@ -189,24 +152,20 @@ bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache 
 pgo: ## record the profile with which build and package optimize; run it after changes to the server's hot paths
 	tools/pgo.sh cmd/zkctl/server.pgo
 
-fuzz: ## each fuzz target for FUZZTIME
-	@set -e; for pkg in $$(go list ./...); do \
-	  for f in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-	    echo "== $$pkg $$f"; go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg; done; done
-
 .PHONY: vulncheck
 vulncheck: ## known vulnerabilities in the code that zkctl calls (needs the network)
 	go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./cmd/zkctl
 
+golden: export ZKCTL_TEST_TIER := integration
 golden: ## rewrite the golden files and docs/reference from what the code does now; read the diff
 	go test ./templates ./cmd/zkctl $(patsubst %/testdata/golden,./%,$(wildcard cmd/zkctl/internal/*/testdata/golden cmd/zkctl/internal/cmd/*/testdata/golden)) -update
 	go test ./test/manual -update
 	go test ./pkg/server/zab -rewrite
 	go test ./test/server/conformance -update # needs Java, and Maven for 3.9
 
-cover: test-binary ## statement coverage of make test, without what runs in installed or started copies of zkctl
+cover: runner ## statement coverage of make test, without what runs in installed or started copies of zkctl
 	rm -rf bin/cover && mkdir bin/cover
-	@$(RUNNER) -name cover $(PKGS) -- $(TESTFLAGS) -timeout 40m -coverpkg=./cmd/...,./pkg/...,./internal/...,./inventory/...,./templates/... -test.gocoverdir='$(CURDIR)/bin/cover'
+	@$(call runner,test,test-binary) -name cover -- -timeout 40m -coverpkg=./cmd/...,./pkg/...,./internal/...,./inventory/...,./templates/... -test.gocoverdir='$(CURDIR)/bin/cover'
 	go tool covdata textfmt -i bin/cover -o coverage.out && go tool cover -func=coverage.out | tail -1
 
 clean: ## remove what the targets made

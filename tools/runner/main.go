@@ -1,10 +1,18 @@
-// Command runner runs the tests of a tier for the Makefile:
+// Command runner runs the suites of the table in suites.go for the Makefile, from the root of the repository:
 //
-//	runner [-name NAME] [-p N] PACKAGE... [-- FLAG OF GO TEST...]
+//	runner test        [FLAG...] [-- FLAG OF GO TEST...]  the basic tier
+//	runner integration [FLAG...] [-- FLAG OF GO TEST...]  the fixed part of each suite, less what test has passed
+//	runner sample      [FLAG...] [SUITE...]               some of the cases that the fixed parts leave out
+//	runner verify      [FLAG...]                          what a change concerns
+//	runner run         [FLAG...] [SUITE...]               whole suites
+//	runner qualify     [FLAG...] [SUITE...]               the same, continued after an interruption
+//	runner status                                         the latest result of each suite
 //
 // It starts long packages first, limits the heavy ones that run at once, and reports each package as it ends. Its
-// last lines, which it also writes to bin/test/NAME.txt, have the slowest packages and the failed tests. All events
-// of go test are in bin/test/NAME.json.
+// last lines, which it also writes to bin/test/NAME.txt, have the slowest packages and the failed and flaky tests. All
+// events of go test are in bin/test/NAME.json. It never runs a failed test again.
+//
+// It imports little, and does not ask the go command about packages, because status has to be quick with empty caches.
 package main
 
 import (
@@ -14,83 +22,257 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
 
 const reports = "bin/test"
 
-type options struct {
-	name              string
-	slots             int
-	record, rest      bool
-	packages, goFlags []string
-}
+var errFailed = errors.New("tests failed")
 
 func main() {
-	var o options
-	flag.StringVar(&o.name, "name", "test", "the name of the reports")
-	flag.IntVar(&o.slots, "p", 4, "how many packages run at once")
-	flag.BoolVar(&o.record, "record", false, "record the tests that pass and leave nothing to the integration tier")
-	flag.BoolVar(&o.rest, "rest", false, "leave out the tests that were recorded for the same source")
-	flag.Parse()
-	o.packages = flag.Args()
-	if i := slices.Index(o.packages, "--"); i >= 0 {
-		o.packages, o.goFlags = o.packages[:i], o.packages[i+1:]
-	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	err := run(ctx, o, os.Stdout)
+	err := run(ctx, suites(), os.Args[1:], os.Stdout)
 	stop()
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", o.name, err)
+		fmt.Fprintln(os.Stderr, "runner:", err)
 		os.Exit(1)
 	}
 }
 
-var errFailed = errors.New("tests failed")
+// options are the command line.
+type options struct {
+	command         string
+	name            string // of the reports
+	prepare         string
+	seed            string
+	base            string
+	packages        string
+	minutes         float64
+	cases           int
+	record, verbose bool
+	args            []string // suites, or flags of go test
+}
 
-func run(ctx context.Context, o options, out io.Writer) error {
-	began := time.Now()
-	done, err := newRecord()
+// parse accepts only the flags that the command uses.
+func parse(args []string) (o options, err error) {
+	commands := []string{"test", "integration", "sample", "verify", "run", "qualify", "status"}
+	if len(args) == 0 || !slices.Contains(commands, args[0]) {
+		return o, fmt.Errorf("name a command: %s", strings.Join(commands, ", "))
+	}
+	o.command = args[0]
+	is := func(names ...string) bool { return slices.Contains(names, o.command) }
+	flags := flag.NewFlagSet(o.command, flag.ContinueOnError)
+	if !is("status") {
+		flags.StringVar(&o.name, "name", o.command, "the name of the reports")
+		flags.StringVar(&o.prepare, "prepare", "", "a shell command that builds the program, after the inputs have been hashed")
+		flags.StringVar(&o.seed, "seed", "", "the seed, instead of that of the commit")
+		flags.BoolVar(&o.record, "record", is("verify", "qualify"), "write the results to "+resultsFile)
+	}
+	if is("test", "integration", "run") {
+		flags.StringVar(&o.packages, "packages", "", "only these packages, such as './pkg/... ./cmd/zkctl'")
+	}
+	switch o.command {
+	case "run":
+		flags.BoolVar(&o.verbose, "v", false, "print the output of the tests as it comes")
+	case "verify":
+		flags.StringVar(&o.base, "base", "", "the commit before the change, instead of the merge base with the upstream branch")
+	case "sample":
+		flags.Float64Var(&o.minutes, "minutes", 0, "start no case after this time; 4 unless -cases is given")
+		flags.IntVar(&o.cases, "cases", 0, "start no more cases than this")
+	}
+	if err := flags.Parse(args[1:]); err != nil {
+		return o, err
+	}
+	if o.args = flags.Args(); len(o.args) > 0 && is("verify", "status") {
+		return o, fmt.Errorf("%s takes no arguments", o.command)
+	}
+	if o.minutes < 0 || o.cases < 0 {
+		return o, errors.New("-minutes and -cases cannot be negative")
+	}
+	return o, nil
+}
+
+// A runner is one run of a command.
+type runner struct {
+	options
+	table   []suite
+	src     *source
+	out     io.Writer
+	events  io.Writer
+	began   time.Time
+	results []*result
+	remarks []string // for the summary
+}
+
+func run(ctx context.Context, table []suite, args []string, out io.Writer) error {
+	o, err := parse(args)
 	if err != nil {
 		return err
 	}
-	if o.rest && !done.load() {
-		fmt.Fprintln(out, "make test has not run on this source, so its tests run too.")
-	}
-	jobs, err := plan(o.packages, done.Passed)
-	if err != nil {
+	r := &runner{options: o, table: table, out: &lockedWriter{to: out}, began: time.Now()}
+	if r.src, err = readSource(); err != nil {
 		return err
+	}
+	if o.command == "status" {
+		return r.status()
+	}
+	if r.seed, err = chooseSeed(o.seed); err != nil {
+		return err
+	}
+	if o.record { // a damaged file should not come to light only after hours
+		if _, err := readResults(); err != nil {
+			return err
+		}
 	}
 	if err := os.MkdirAll(reports, 0o755); err != nil {
 		return err
 	}
-	events, err := os.Create(filepath.Join(reports, o.name+".json"))
+	events, err := openEvents(filepath.Join(reports, o.name+".json"), o.command == "qualify")
 	if err != nil {
 		return err
 	}
-	var results []*result
-	var failed error
-	ended := make(chan *result)
-	go func() {
-		defer close(ended)
-		schedule(ctx, jobs, o.slots, func(j job) { ended <- j.run(ctx, o.goFlags, events) })
-	}()
-	for r := range ended {
-		r.print(out)
-		results = append(results, r)
-		done.Passed[r.dir] = append(done.Passed[r.dir], r.complete()...)
-		if r.err != nil {
-			failed = errFailed
+	r.events = &lockedWriter{to: events}
+	switch o.command {
+	case "test":
+		err = r.runTier(ctx, basic)
+	case "integration":
+		err = r.runTier(ctx, integration)
+	case "sample":
+		err = r.runSample(ctx)
+	case "verify":
+		err = r.verify(ctx)
+	default:
+		err = r.runWhole(ctx)
+	}
+	return errors.Join(err, ctx.Err(), events.Close(), r.summarize(err == nil))
+}
+
+// openEvents opens the log of events. That of an interrupted run is kept if the run continues.
+func openEvents(file string, continues bool) (*os.File, error) {
+	if left, _ := os.ReadDir(progressDir); continues && len(left) > 0 {
+		return os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	}
+	return os.Create(file)
+}
+
+// summarize prints the last lines, and returns errFailed if a job has failed.
+func (r *runner) summarize(started bool) error {
+	if !started && len(r.results) == 0 {
+		return nil
+	}
+	text := summary(r.name, r.results, r.remarks, time.Since(r.began))
+	fmt.Fprint(r.out, text)
+	err := os.WriteFile(filepath.Join(reports, r.name+".txt"), []byte(text), 0o644)
+	if slices.ContainsFunc(r.results, (*result).failed) {
+		return errors.Join(errFailed, err)
+	}
+	return err
+}
+
+func (r *runner) remark(line string) { r.remarks = append(r.remarks, line) }
+
+// row returns the place of a suite in the table.
+func (r *runner) row(name string) int {
+	return slices.IndexFunc(r.table, func(s suite) bool { return s.name == name })
+}
+
+// runTier runs the fixed parts of the suites in a tier.
+func (r *runner) runTier(ctx context.Context, tier tier) error {
+	done := &record{Source: r.src.hash(everything), Passed: map[string][]string{}}
+	if tier == integration && !done.load() {
+		fmt.Fprintln(r.out, "make test has not run on this source, so its tests run too.")
+	}
+	var tasks []*task
+	for _, s := range r.table {
+		if s.tier <= tier {
+			tasks = append(tasks, r.newTask(s, tier, done.Passed, r.args))
 		}
 	}
-	text := summary(o.name, results, time.Since(began))
-	fmt.Fprint(out, text)
-	if o.record {
-		err = done.save()
+	if err := r.checkPackages(tasks); err != nil {
+		return err
 	}
-	return errors.Join(failed, err, ctx.Err(), events.Close(), os.WriteFile(filepath.Join(reports, o.name+".txt"), []byte(text), 0o644))
+	if tier == integration {
+		return r.runTasks(ctx, tasks, slots)
+	}
+	if err := r.runTasks(ctx, tasks, slots+1); err != nil { // these tests wait more than they compute
+		return err
+	}
+	for _, result := range r.results {
+		done.Passed[result.dir] = append(done.Passed[result.dir], result.complete()...)
+	}
+	return save(recordFile, done)
+}
+
+// runWhole runs the named suites with all their cases.
+func (r *runner) runWhole(ctx context.Context) error {
+	chosen, err := r.named()
+	if err != nil {
+		return err
+	}
+	var tasks []*task
+	for _, s := range chosen {
+		tasks = append(tasks, r.newTask(s, all, nil, nil))
+	}
+	if err := r.checkPackages(tasks); err != nil {
+		return err
+	}
+	return r.runTasks(ctx, tasks, slots)
+}
+
+// named returns the suites on the command line, or all if it has none.
+func (r *runner) named() ([]suite, error) {
+	var names []string
+	for _, s := range r.table {
+		names = append(names, s.name)
+	}
+	for _, name := range r.args {
+		if !slices.Contains(names, name) {
+			return nil, fmt.Errorf("there is no suite %s; choose from: %s", name, strings.Join(names, " "))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(r.table), func(s suite) bool { return len(r.args) > 0 && !slices.Contains(r.args, s.name) }), nil
+}
+
+// checkPackages refuses a pattern of -packages that selects nothing.
+func (r *runner) checkPackages(tasks []*task) error {
+	for pattern := range strings.FieldsSeq(r.packages) {
+		has := func(dir string) bool { return matches([]string{pattern}, dir) }
+		if !slices.ContainsFunc(tasks, func(t *task) bool { return slices.ContainsFunc(t.dirs, has) }) {
+			return fmt.Errorf("%s has no tests in this tier: name a folder such as ./pkg/..., or try make test-integration", pattern)
+		}
+	}
+	return nil
+}
+
+// build runs the command of -prepare.
+func (r *runner) build(ctx context.Context) error {
+	if r.prepare == "" {
+		return nil
+	}
+	cmd := exec.CommandContext(ctx, "bash", "-c", r.prepare)
+	cmd.Stdout, cmd.Stderr = r.out, r.out
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("%s: %w", r.prepare, err)
+	}
+	r.prepare = ""
+	return nil
+}
+
+// A lockedWriter keeps apart the writes of jobs that run at once.
+type lockedWriter struct {
+	mu sync.Mutex
+	to io.Writer
+}
+
+func (w *lockedWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.to.Write(p)
 }

@@ -1,164 +1,272 @@
 package main
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
-
-	"github.com/zkctl/zkctl/test/need"
+	"sync"
+	"time"
 )
 
-// A suite says how a package is run.
-type suite struct {
-	dir   string
-	parts int  // how many processes share its tests, which mostly wait, one after the other
-	heavy bool // it runs many JVMs or hosts at once
-}
+const (
+	// slots limits the jobs that run at once.
+	slots = 4
+	// maxHeavy limits the heavy ones among them. With more on two cores, servers miss their syncLimit.
+	maxHeavy = 2
 
-// maxHeavy limits the heavy jobs that run at once. With more on two cores, servers miss their syncLimit.
-const maxHeavy = 2
+	binaryVariable = "ZKCTL_TEST_BINARY"
+	tierVariable   = "ZKCTL_TEST_TIER"
+	seedVariable   = "ZKCTL_TEST_SEED"
+)
 
-// longSuites returns the packages that start first, so that the short ones fill the gaps at the end.
-func longSuites() []suite {
-	return []suite{
-		{"test/hosts/e2e", 1, true},
-		{"test/server/interop", 2, false},
-		{"test/server/applications", 1, false},
-		{"test/hosts/migration", 1, true},
-		{"test/hosts/findings", 1, true},
-		{"test/hosts/faults", 1, true},
-		{"test/hosts/operations", 1, true},
-		{"test/server/mistakes", 1, true},
-		{"test/hosts/operators", 1, true},
-		{"test/server/kerberos", 1, true},
-		{"test/shipped/packages", 1, true},
-		{"test/server/overload", 1, true},
-		{"pkg/install", 2, false},
-		{"cmd/zkctl", 1, false},
-		{"test/cli/client", 1, false},
-		{"pkg/install/transport", 1, false},
-		{"test/server/simulation", 1, false},
-		{"test/server/checker", 1, false},
-		{"test/ensemble", 1, false},
-		{"pkg/server", 1, false},
-		{"pkg/server/quorum", 1, false},
-		{"test/cli/recipes", 1, false},
-		{"test/cli/trees", 1, false},
-		{"test/cli/secrets", 1, false},
-		{"pkg/server/storage", 1, false},
-		{"test/released", 1, false},
-	}
-}
-
-// A job is one run of go test.
-type job struct {
+// A task is a suite as one run of the runner does it: its fixed part in a tier, or all of it.
+type task struct {
 	suite
-	name string
-	// skip has the tests that ran before, or belong to another part. A test that plan fails to see therefore runs.
-	skip []string
+	at       tier
+	hash     string
+	dirs     []string
+	jobs     []job
+	settings []string // what the environment has changed, such as DURATION=1h
+	partial  bool     // a pass would not show that the whole suite passes
+	progress *progress
+	results  []*result
 }
 
-type listedPackage struct {
-	Dir                       string
-	Module                    struct{ Dir string }
-	TestGoFiles, XTestGoFiles []string
+// A job is one run of go test, or of the command of a suite.
+type job struct {
+	*task
+	name, dir string
+	load      load
+	// omit has the tests that ran before, or belong to another part. A test that the runner fails to see therefore runs.
+	omit    []string
+	goFlags []string
+	sampled string       // the one case that it runs
+	setUp   func() error // runs once for all jobs that share it
 }
 
-var testFunc = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)[^(]*)\(`)
-
-var integrationMain = regexp.MustCompile(`(?m)^func TestMain\(.*(?:\n\t.*)*IntegrationMain\(`)
-
-// tests returns the names of the tests. In the basic tier, a package that calls ensemble.IntegrationMain has none, so it is
-// not compiled and linked for nothing.
-func (p listedPackage) tests() (names []string, err error) {
-	for _, file := range slices.Concat(p.TestGoFiles, p.XTestGoFiles) {
-		text, err := os.ReadFile(filepath.Join(p.Dir, file))
-		if err != nil {
-			return nil, err
-		}
-		if need.Current() == need.TierBasic && integrationMain.Match(text) {
-			return nil, nil
-		}
-		for _, m := range testFunc.FindAllStringSubmatch(string(text), -1) {
-			if m[1] != "TestMain" {
-				names = append(names, m[1])
-			}
+// newTask plans the jobs of a suite, without the tests that have passed.
+func (r *runner) newTask(s suite, at tier, passed map[string][]string, goFlags []string) *task {
+	t := &task{suite: s, at: at, hash: r.src.hashOf(s), partial: len(goFlags) > 0}
+	if binary := os.Getenv(binaryVariable); binary != "" {
+		t.settings = append(t.settings, binaryVariable+"="+binary)
+	}
+	if at == all {
+		t.applyVariables()
+	} else {
+		t.partial = t.partial || len(s.flags) > 0 || r.src.helpers(s)["test/sample"]
+		t.flags, t.env, t.before, t.after, t.variables = nil, nil, "", "", nil
+		if t.load != heavy {
+			t.load = busy
 		}
 	}
-	return names, nil
+	t.partial = t.partial || len(t.settings) > 0
+	if s.command != "" {
+		if r.packages == "" {
+			t.jobs = []job{{task: t, name: s.name, load: t.load}}
+		}
+		return t
+	}
+	for _, dir := range r.src.testDirs(s) {
+		p := r.src.packages[dir]
+		if r.packages != "" && !matches(strings.Fields(r.packages), dir) {
+			t.partial = true
+			continue
+		}
+		t.dirs = append(t.dirs, dir)
+		switch {
+		case at == basic && p.integrationOnly: // it would be compiled and linked for nothing
+			t.partial = true
+		case s.fuzz:
+			t.addFuzzTargets(dir, p.tests)
+		case !s.concurrentOnly || r.src.isConcurrent(dir):
+			t.addParts(dir, slices.DeleteFunc(slices.Clone(p.tests), func(name string) bool { return !t.selects(name) }), passed[dir], goFlags)
+		}
+	}
+	return t
 }
 
-// plan returns the jobs for the tests of packages that have not passed yet, in the order in which they start.
-func plan(packages []string, passed map[string][]string) ([]job, error) {
-	cmd := exec.Command("go", append([]string{"list", "-json=Dir,Module,TestGoFiles,XTestGoFiles"}, packages...)...)
-	cmd.Stderr = os.Stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return nil, fmt.Errorf("go list: %w", err)
+// applyVariables puts the values of the variables into the command. The environment overrides the table.
+func (t *task) applyVariables() {
+	var pairs []string
+	for _, variable := range t.variables {
+		name, value, _ := strings.Cut(variable, "=")
+		if given := os.Getenv(name); given != "" && given != value {
+			value, t.settings = given, append(t.settings, name+"="+given)
+		}
+		number, _ := strconv.Atoi(value) // the flag that gets ${NAME} refuses what is no number
+		pairs = append(pairs, "${"+name+"}", value, "${"+name+"/5}", strconv.Itoa(number/5))
 	}
-	long := longSuites()
-	ranked := make([][]job, len(long)+1)
-	for list := json.NewDecoder(bytes.NewReader(out)); list.More(); {
-		var p listedPackage
-		if err := list.Decode(&p); err != nil {
-			return nil, fmt.Errorf("go list: %w", err)
-		}
-		tests, err := p.tests()
-		if err != nil {
-			return nil, err
-		}
-		s, rank := suite{dir: strings.TrimPrefix(p.Dir, p.Module.Dir+"/"), parts: 1}, len(long)
-		if i := slices.IndexFunc(long, func(l suite) bool { return l.dir == s.dir }); i >= 0 {
-			s, rank = long[i], i
-		}
-		ranked[rank] = append(ranked[rank], s.split(tests, passed[s.dir])...)
-	}
-	return slices.Concat(ranked...), nil
+	t.replace(pairs...)
 }
 
-// split deals the tests that have not passed to the parts of a suite.
-func (s suite) split(tests, passed []string) []job {
+func (t *task) replace(pairs ...string) {
+	with := strings.NewReplacer(pairs...)
+	t.flags, t.env = slices.Clone(t.flags), slices.Clone(t.env)
+	for _, list := range [][]string{t.flags, t.env} {
+		for i := range list {
+			list[i] = with.Replace(list[i])
+		}
+	}
+	for _, text := range []*string{&t.run, &t.before, &t.after, &t.command} {
+		*text = with.Replace(*text)
+	}
+}
+
+// selects reports whether the patterns of a suite leave anything of a top-level test.
+func (s suite) selects(test string) bool {
+	run, _, _ := strings.Cut(s.run, "/")
+	return regexp.MustCompile(run).MatchString(test) && (s.skip == "" || !regexp.MustCompile(s.skip).MatchString(test))
+}
+
+// addParts deals the tests that have not passed to the jobs of a package.
+func (t *task) addParts(dir string, tests, passed, goFlags []string) {
 	tests = slices.DeleteFunc(tests, func(name string) bool { return slices.Contains(passed, name) })
-	jobs := make([]job, min(s.parts, len(tests)))
-	for part := range jobs {
-		j := job{suite: s, name: s.dir, skip: slices.Clone(passed)}
-		if len(jobs) > 1 {
-			j.name = fmt.Sprintf("%s (%d of %d)", s.dir, part+1, len(jobs))
+	parts := min(1, len(tests))
+	if dir == t.split {
+		parts = min(2, len(tests))
+	}
+	for part := range parts {
+		j := job{task: t, name: t.name + ": " + dir, dir: dir, load: t.load, omit: slices.Clone(passed), goFlags: goFlags}
+		if parts > 1 {
+			j.name += fmt.Sprintf(" (%d of %d)", part+1, parts)
 		}
 		for i, name := range tests {
-			if i%len(jobs) != part {
-				j.skip = append(j.skip, name)
+			if i%parts != part {
+				j.omit = append(j.omit, name)
 			}
 		}
-		jobs[part] = j
+		t.jobs = append(t.jobs, j)
 	}
-	return jobs
 }
 
-// schedule calls do for each job, for at most slots of them at once. It starts no more when ctx has ended.
-func schedule(ctx context.Context, jobs []job, slots int, do func(job)) {
-	running := map[bool]int{} // by job.heavy
-	ended := make(chan job)
-	for {
-		busy := running[true] + running[false]
-		next := slices.IndexFunc(jobs, func(j job) bool { return !j.heavy || running[true] < maxHeavy })
-		switch {
-		case next >= 0 && busy < max(slots, 1) && ctx.Err() == nil:
-			j := jobs[next]
-			jobs = slices.Delete(jobs, next, next+1)
-			running[j.heavy]++
-			go func() { do(j); ended <- j }()
-		case busy == 0:
-			return
-		default:
-			running[(<-ended).heavy]--
+func (t *task) addFuzzTargets(dir string, tests []string) {
+	for _, name := range tests {
+		if strings.HasPrefix(name, "Fuzz") {
+			t.jobs = append(t.jobs, job{task: t, name: t.name + ": " + dir + " " + name, dir: dir, load: t.load, goFlags: []string{"-fuzz", exactly(name)}})
 		}
 	}
+}
+
+// exactly returns the pattern of go test for one test or subtest.
+func exactly(name string) string {
+	return "^" + strings.ReplaceAll(regexp.QuoteMeta(name), "/", "$/^") + "$"
+}
+
+// environment returns that of the commands of a task. Later entries win.
+func (r *runner) environment(t *task) []string {
+	binary, _ := filepath.Abs(filepath.Join(reports, "zkctl")) // readSource has used the working directory
+	return slices.Concat(os.Environ(), []string{"ZKCTL_TEST_ALL=", tierVariable + "=" + t.at.variable(), seedVariable + "=" + r.seed,
+		binaryVariable + "=" + cmp.Or(os.Getenv(binaryVariable), binary)}, t.env)
+}
+
+// runTasks runs all jobs, and records each task as it ends. The error is not about tests.
+func (r *runner) runTasks(ctx context.Context, tasks []*task, slots int) (err error) {
+	if err := r.build(ctx); err != nil {
+		return err
+	}
+	continues := r.command == "qualify"
+	var jobs []job
+	for _, t := range tasks {
+		if t.progress, err = openProgress(t, continues); err != nil {
+			return err
+		}
+		if len(t.progress.earlier) > 0 {
+			fmt.Fprintf(r.out, "%s continues where it was interrupted\n", t.name)
+		}
+		t.replace("${WORK}", t.progress.dir)
+		setUp := sync.OnceValue(func() error { return r.shell(ctx, t, t.before) })
+		for _, j := range t.jobs {
+			j.setUp = setUp
+			jobs = append(jobs, j)
+		}
+		if len(t.jobs) == 0 && len(t.dirs) > 0 { // make test has passed all of it
+			err = r.settle(t)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	err = r.runJobs(ctx, jobs, slots, func() bool { return true })
+	for _, t := range tasks {
+		err = errors.Join(err, t.progress.close(continues && ctx.Err() != nil))
+	}
+	return errors.Join(err, r.learnCases())
+}
+
+// runJobs starts jobs while more reports true, and reports each as it ends.
+func (r *runner) runJobs(ctx context.Context, jobs []job, slots int, more func() bool) (err error) {
+	ended := make(chan *result)
+	go func() {
+		defer close(ended)
+		schedule(jobs, slots, func() bool { return ctx.Err() == nil && more() }, func(j job) { ended <- r.runJob(ctx, j) })
+	}()
+	for result := range ended {
+		result.print(r.out)
+		t := result.task
+		r.results, t.results = append(r.results, result), append(t.results, result)
+		if result.failed() || len(t.results) == len(t.jobs) {
+			err = errors.Join(err, r.settle(t))
+		}
+	}
+	return err
+}
+
+// schedule calls do for each job, as soon as its load allows. It starts no more once more reports false.
+func schedule(jobs []job, slots int, more func() bool, do func(job)) {
+	jobs = slices.Clone(jobs)
+	running, total := map[load]int{}, 0
+	fits := func(j job) bool {
+		switch {
+		case j.load == alone || running[alone] > 0:
+			return total == 0
+		case j.load == heavy && running[heavy] >= maxHeavy:
+			return false
+		}
+		return j.load == waiting || total-running[waiting] < slots
+	}
+	ended := make(chan job)
+	for {
+		switch next := slices.IndexFunc(jobs, fits); {
+		case next >= 0 && more():
+			j := jobs[next]
+			jobs = slices.Delete(jobs, next, next+1)
+			running[j.load]++
+			total++
+			go func() { do(j); ended <- j }()
+		case total == 0:
+			return
+		default:
+			running[(<-ended).load]--
+			total--
+		}
+	}
+}
+
+// estimate returns how long tasks take together on two cores, by the times of the table.
+func estimate(tasks []*task) time.Duration {
+	var single, shared, longest time.Duration
+	for _, t := range tasks {
+		took := t.time
+		if t.at != all {
+			took = t.fixed
+		}
+		switch t.load {
+		case alone:
+			single += took
+			continue
+		case busy:
+			shared += took
+		case heavy:
+			shared += took / maxHeavy
+		}
+		longest = max(longest, took)
+	}
+	return single + max(shared, longest)
 }

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"crypto/sha256"
 	"encoding/json"
-	"fmt"
-	"io/fs"
+	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 )
 
 const recordFile = reports + "/passed.json"
@@ -17,25 +14,6 @@ const recordFile = reports + "/passed.json"
 type record struct {
 	Source string              // a checksum of the source
 	Passed map[string][]string // by directory
-}
-
-// newRecord returns an empty record for the source in the current directory.
-func newRecord() (*record, error) {
-	sum := sha256.New()
-	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist"}, path):
-			return fs.SkipDir
-		case !d.Type().IsRegular() || filepath.Dir(path) == "." && path != "go.mod": // people keep logs of runs at the top
-			return nil
-		}
-		text, err := os.ReadFile(path)
-		fmt.Fprintf(sum, "%q %x\n", path, sha256.Sum256(text))
-		return err
-	})
-	return &record{Source: fmt.Sprintf("%x", sum.Sum(nil)), Passed: map[string][]string{}}, err
 }
 
 // load reads the saved record, and reports whether there is one for the same source.
@@ -49,10 +27,23 @@ func (r *record) load() bool {
 	return true
 }
 
-func (r *record) save() error {
-	text, err := json.Marshal(r)
+func save[T *record | caseList](file string, value T) error {
+	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(recordFile, text, 0o644)
+	return replaceFile(file, text)
+}
+
+// replaceFile writes a file in one step, so that a kill cannot leave half of it.
+func replaceFile(file string, text []byte) error {
+	temp, err := os.CreateTemp(reports, filepath.Base(file)+".new")
+	if err != nil {
+		return err
+	}
+	_, err = temp.Write(text)
+	if err := errors.Join(err, temp.Chmod(0o644), temp.Close()); err != nil {
+		return err
+	}
+	return os.Rename(temp.Name(), file)
 }

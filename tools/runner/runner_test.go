@@ -1,8 +1,11 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -14,66 +17,234 @@ import (
 	"github.com/zkctl/zkctl/test/need"
 )
 
-func TestNoTestFallsBetweenTiers(t *testing.T) {
+// helpers begins each generated test file. ran notes a test in ran.log, and omit does what sample.Omit does.
+const helpers = `package a
+import ("os"; "testing")
+func ran(t *testing.T) {
+	f, _ := os.OpenFile("../ran.log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	f.WriteString(t.Name() + "\n")
+}
+func always(t *testing.T) { t.Attr("case", "always"); ran(t) }
+func omit(t *testing.T) {
+	t.Attr("case", "sampled")
+	if os.Getenv("ZKCTL_TEST_TIER") != "all" { t.SkipNow() }
+	ran(t)
+}
+`
+
+// module enters a new module, with one suite for each package.
+func module(t *testing.T, tests ...string) (table []suite) {
+	t.Helper()
 	t.Chdir(t.TempDir())
+	t.Setenv(binaryVariable, "")
 	testutil.WriteFile(t, "go.mod", "module m\n", 0o644)
-	testutil.WriteFile(t, "a/a_test.go", strings.ReplaceAll(fmt.Sprintf(`package a; import "testing"
-		func TestPass(t *testing.T) {}
-		func TestPassInPart(t *testing.T) { t.Run("sub", TestLater) }
-		func TestLater(t *testing.T) { t.Skip(%q) }
-		func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut), "\t", ""), 0o644)
-	fails := func(o options, want ...string) {
-		t.Helper()
-		o.name, o.packages, o.goFlags = "x", []string{"./..."}, []string{"-vet=off"}
-		var out strings.Builder
-		err := run(t.Context(), o, &out)
-		_, last, _ := strings.Cut(out.String(), "slowest")
-		if !errors.Is(err, errFailed) || slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(last, s) }) {
-			t.Errorf("%v, want a failure with %q in its summary\n%s", err, want, &out)
-		}
+	testutil.WriteFile(t, resultsFile, "", 0o644)
+	for i, text := range tests {
+		dir := string(rune('a' + i))
+		testutil.WriteFile(t, dir+"/a_test.go", helpers+text, 0o644)
+		table = append(table, suite{name: dir, time: time.Hour, fixed: time.Minute, packages: []string{dir}})
 	}
-	fails(options{record: true}, "2 passed, 1 skipped, 1 failed", "FAIL: a TestFail", "the reason")
-	fails(options{rest: true}, "1 passed, 1 skipped, 1 failed")
+	return table
+}
+
+// expect runs a command, and checks its error and its output.
+func expect(t *testing.T, table []suite, args string, wantErr error, want ...string) string {
+	t.Helper()
+	var out strings.Builder
+	err := run(t.Context(), table, strings.Fields(args), &out)
+	words := strings.Join(strings.Fields(out.String()), " ")
+	if !errors.Is(err, wantErr) || slices.ContainsFunc(want, func(s string) bool { return !strings.Contains(words, s) }) {
+		t.Errorf("%s: %v, want %v and %q\n%s", args, err, wantErr, want, &out)
+	}
+	return out.String()
+}
+
+// takeRan returns the tests that have run since the last call.
+func takeRan(t *testing.T) string {
+	t.Helper()
+	text := string(testutil.ReadFile(t, "ran.log"))
+	testutil.Must(t, os.Truncate("ran.log", 0))
+	return strings.Join(strings.Fields(text), " ")
+}
+
+func commit(t *testing.T) {
+	t.Helper()
+	testutil.WriteFile(t, ".gitignore", "/bin/\n/ran.log\n", 0o644)
+	testutil.Run(t, exec.Command(need.Program(t, "git", "git"), "init", "-q"))
+	testutil.Run(t, exec.Command("git", "add", "."))
+	testutil.Run(t, exec.Command("git", "-c", "user.name=t", "-c", "user.email=t@example.com", "commit", "-qm", "change"))
+}
+
+func TestNoTestFallsBetweenTiers(t *testing.T) {
+	table := module(t, fmt.Sprintf(`func TestPass(t *testing.T) {}
+func TestPassInPart(t *testing.T) { t.Run("sub", TestLater) }
+func TestLater(t *testing.T) { t.Skip(%q) }
+func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut))
+	expect(t, table, "test", errFailed, "2 passed, 1 failed, 1 skipped", "FAIL: a TestFail", "the reason")
+	expect(t, table, "integration", errFailed, "1 passed, 1 failed, 1 skipped")
 	testutil.WriteFile(t, "b/b_test.go", "package b\nimport \"testing\"\nfunc TestB(t *testing.T) { typo() }", 0o644) // outdates the record
-	fails(options{rest: true}, "2 passed, 1 skipped, 2 failed", "undefined: typo")
+	table[0].packages = []string{"./..."}
+	expect(t, table, "integration", errFailed, "2 passed, 2 failed, 1 skipped", "undefined: typo")
+	expect(t, table, "status", nil, "a never run")
 }
 
 func TestBasicTierDoesNotBuildIntegrationPackages(t *testing.T) {
-	t.Chdir(t.TempDir())
-	t.Setenv("ZKCTL_TEST_ALL", "")
-	testutil.WriteFile(t, "go.mod", "module m\n", 0o644)
-	testutil.WriteFile(t, "a/a_test.go", "package a\nfunc TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}", 0o644)
-	for tier, want := range map[string]int{"": 0, "integration": 1} {
-		t.Setenv("ZKCTL_TEST_TIER", tier)
-		if jobs, err := plan([]string{"./..."}, nil); err != nil || len(jobs) != want {
-			t.Errorf("tier %q: %d jobs, want %d: %v", tier, len(jobs), want, err)
-		}
-	}
+	table := module(t, "func TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}")
+	expect(t, table, "test -record", nil, "0 passed, 0 failed")
+	expect(t, table, "status", nil, "a never run")
+	expect(t, table, "integration", errFailed, "undefined: ensemble")
 }
 
 func TestSplit(t *testing.T) {
-	jobs := suite{parts: 2}.split([]string{"A", "B", "C", "D"}, []string{"B"})
-	if got, want := fmt.Sprint(len(jobs), jobs[0].skip, jobs[1].skip), "2 [B C] [B A D]"; got != want {
+	task := &task{suite: suite{split: "a"}}
+	task.addParts("a", []string{"A", "B", "C", "D"}, []string{"B"}, nil)
+	if got, want := fmt.Sprint(len(task.jobs), task.jobs[0].omit, task.jobs[1].omit), "2 [B C] [B A D]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
 
 func TestSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var jobs []job
-		for _, name := range strings.Fields("A B C d e f") {
-			jobs = append(jobs, job{name: name, suite: suite{heavy: name < "a"}})
-		}
+		jobs := []job{{name: "A", load: heavy}, {name: "B", load: heavy}, {name: "C", load: heavy}, {name: "d"}, {name: "e"}, {name: "f"},
+			{name: "w", load: waiting}, {name: "x", load: alone}, {name: "y", load: alone}}
 		var mu sync.Mutex
 		began, starts := time.Now(), map[string]time.Duration{}
-		schedule(t.Context(), jobs, 4, func(j job) {
+		schedule(jobs, 4, func() bool { return time.Since(began) < 3*time.Second }, func(j job) {
 			mu.Lock()
 			starts[j.name] = time.Since(began)
 			mu.Unlock()
 			time.Sleep(time.Second)
 		})
-		if got, want := fmt.Sprint(starts), "map[A:0s B:0s C:1s d:0s e:0s f:1s]"; got != want {
+		if got, want := fmt.Sprint(starts), "map[A:0s B:0s C:1s d:0s e:0s f:1s w:0s x:2s]"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})
+}
+
+func TestResults(t *testing.T) {
+	table := append(module(t, `func TestA(t *testing.T) { t.Attr("flaky", "a lost race"); t.Run("sub", ran) }`),
+		suite{name: "bad", command: "echo because; false"},
+		suite{name: "good", command: "test ${N} = 5 -a ${N/5} = 1 -o ${N} = 7", variables: []string{"N=5"}, about: []string{"doc"}},
+		suite{name: "moving", command: "echo >>moved/file", about: []string{"moved"}},
+		suite{name: "renamed", packages: []string{"a"}, run: "TestA/none"})
+	testutil.WriteFile(t, "moved/file", "", 0o644)
+	expect(t, table, "qualify", errFailed, "flaky: a TestA (a lost race)", "because", "moving is not recorded", "no test matches TestA/none")
+	expect(t, table, "status", nil, "a flaky", "bad failed", "good passed", "moving never run", "renamed failed")
+
+	testutil.WriteFile(t, "doc/new", "", 0o644)
+	t.Setenv("N", "7")
+	expect(t, table, "qualify good", nil, "good is not recorded: it ran with N=7")
+	expect(t, table, "status", nil, "a flaky", "good stale")
+
+	testutil.WriteFile(t, resultsFile, strings.Replace(string(testutil.ReadFile(t, resultsFile)), "failed", "passed", 1), 0o644)
+	if _, err := readResults(); err == nil {
+		t.Error("an edited file was accepted")
+	}
+}
+
+func TestQualifyContinues(t *testing.T) {
+	table := module(t, `func TestFirst(t *testing.T) { ran(t) }
+func TestCases(t *testing.T) {
+	t.Run("one (1)", always)
+	t.Run("bad", func(t *testing.T) { always(t); t.Error("the reason") })
+	t.Run("unmarked", ran)
+	t.Run("hangs", func(t *testing.T) {
+		always(t)
+		for _, err := os.Stat("../go-on"); err != nil; _, err = os.Stat("../go-on") { time.Sleep(time.Millisecond) }
+	})
+}`)
+	testutil.WriteFile(t, "a/a_test.go", strings.Replace(string(testutil.ReadFile(t, "a/a_test.go")), `"os";`, `"os"; "time";`, 1), 0o644)
+	table = slices.Insert(table, 0, suite{name: "once", load: alone, command: "echo once >>ran.log"})
+	ctx, interrupt := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	go func() { ended <- run(ctx, table, []string{"qualify"}, &strings.Builder{}) }()
+	for len(ended) == 0 { // the runner logs an event before it reads the next, so it has noted all before this one
+		if events, _ := os.ReadFile(reports + "/qualify.json"); strings.Contains(string(events), "TestCases/hangs") {
+			if ran := string(testutil.ReadFile(t, "ran.log")); strings.Contains(ran, "hangs") {
+				break
+			}
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	interrupt()
+	if err := <-ended; !errors.Is(err, context.Canceled) {
+		t.Fatalf("the interrupted run ended with %v", err)
+	}
+	takeRan(t)
+	testutil.WriteFile(t, "go-on", "", 0o644)
+	expect(t, table, "qualify", errFailed, "a continues", "FAIL: a TestCases/bad", "the reason")
+	if got, want := takeRan(t), "TestCases/unmarked TestCases/hangs"; got != want {
+		t.Errorf("%s ran after the interruption, want %s", got, want)
+	}
+	expect(t, table, "status", nil, "once passed", "a failed")
+	expect(t, table, "qualify once", nil)
+	if takeRan(t) != "once" {
+		t.Error("a qualify after a finished one did not start anew")
+	}
+}
+
+func TestSample(t *testing.T) {
+	table := module(t, `func TestA(t *testing.T) { for _, name := range []string{"1", "1+", "2", "3"} { t.Run(name, omit) } }
+func TestLong(t *testing.T) { t.Attr("case", "long"); t.SkipNow() }`,
+		`func TestB(t *testing.T) { omit(t); t.Error("seed", os.Getenv("ZKCTL_TEST_SEED")) }`)
+	expect(t, table, "test", nil)
+	expect(t, table, "integration", nil) // it leaves out TestA, and must keep its cases
+	expect(t, table, "sample -seed 7 -cases 2 -record", errFailed, "seed 7, and draws from 5 cases", "1 passed, 1 failed",
+		"make test-sample SEED=7 CASES=2", "ZKCTL_TEST_SEED=7 go test -count=1 -v ./b -run '^TestB$'", ": seed 7")
+	if got := takeRan(t); strings.Count(got, "TestA/") != 1 || strings.Count(got, "TestB") != 1 {
+		t.Errorf("%s ran, want a case of each suite", got)
+	}
+	expect(t, table, "status", nil, "a never run", "b failed")
+	expect(t, table, "sample -minutes 1e-10", nil, "0 passed, 0 failed")
+
+	src, err := readSource()
+	testutil.Must(t, err)
+	order := func(seed string) (names string) {
+		jobs, err := (&runner{src: src, options: options{seed: seed}}).drawSample(table)
+		testutil.Must(t, err)
+		for _, j := range jobs {
+			names += j.sampled + " "
+		}
+		return names
+	}
+	if first := order("1"); first != order("1") || first == order("3") {
+		t.Errorf("the seed 1 gives %s, and 3 gives %s", first, order("3"))
+	}
+}
+
+func TestVerify(t *testing.T) {
+	table := append(module(t, "func TestFixed(t *testing.T) { ran(t) }\nfunc TestSampled(t *testing.T) { omit(t) }"),
+		suite{name: "always", always: true, command: "echo always >>ran.log"},
+		suite{name: "other", about: []string{"other"}, command: "false"},
+		suite{name: "campaign", tier: all, time: time.Hour, about: []string{"code"}, command: "false"})
+	table[0].about, table[0].flags, table[1].load = []string{"code"}, []string{"-v"}, alone
+	commit(t)
+	seed, err := chooseSeed("")
+	testutil.Must(t, err)
+	testutil.WriteFile(t, "code/new", "", 0o644)
+	for _, want := range []string{"TestFixed always TestSampled", "TestFixed TestSampled"} {
+		expect(t, table, "verify", nil, "make qualify SUITES='a campaign'", "no upstream")
+		if got := takeRan(t); got != want {
+			t.Errorf("%s ran, want %s", got, want)
+		}
+	}
+	expect(t, table, "status", nil, "a never run", "always passed", "other never run")
+
+	testutil.Must(t, os.Rename("code/new", "bin/new"))
+	commit(t)
+	if again, err := chooseSeed(""); err != nil || again != seed || seed == "1" {
+		t.Errorf("the seed was %s, and is %s after a commit of results: %v", seed, again, err)
+	}
+	testutil.WriteFile(t, "other/new", "", 0o644)
+	commit(t)
+	expect(t, table, "verify -base HEAD~1", errFailed, "FAIL other")
+}
+
+func TestRefusesWhatItWouldIgnore(t *testing.T) {
+	table := module(t, "func TestA(t *testing.T) {}")
+	for _, args := range []string{"", "verify a", "qualify -packages ./a", "qualify nothing", "test -packages ./b", "sample", "sample -seed x"} {
+		if err := run(t.Context(), table, strings.Fields(args), &strings.Builder{}); err == nil {
+			t.Errorf("%q was accepted", args)
+		}
+	}
 }
