@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os/exec"
+	"strconv"
 )
 
 // A Controller is the machine from which the hosts are managed. It has its own
@@ -64,4 +65,28 @@ func (c *Controller) Listen(ctx context.Context, network, address string) (net.L
 		return err
 	})
 	return l, err
+}
+
+// Dial connects from the host itself, so it also works if the host is cut off.
+func (h *Host) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	h.tb.net.mu.Lock()
+	ns := h.tb.net.ports[h.index]
+	h.tb.net.mu.Unlock()
+	if ns == nil {
+		return nil, ErrOff
+	}
+	return (&Controller{ns: ns, hosts: h.tb.ctl.hosts}).Dial(ctx, network, address)
+}
+
+// Addr6 returns the link-local IPv6 address of the host, with the zone under which the controller reaches it.
+func (h *Host) Addr6() (addr netip.Addr, err error) {
+	addr = netip.MustParseAddr(fmt.Sprintf("fe80::77:ff:fe00:%x", h.index)) // it follows from hardwareAddr
+	err = h.tb.ctl.Do(func() error {
+		link, err := net.InterfaceByName("eth0")
+		if err == nil {
+			addr = addr.WithZone(strconv.Itoa(link.Index))
+		}
+		return err
+	})
+	return addr, err
 }

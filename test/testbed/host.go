@@ -205,6 +205,7 @@ func (h *Host) sshAnswers(ctx context.Context) bool {
 // once. Data that was written without fsync survives, because the host uses the
 // machine's kernel. If the host is already off, Kill does nothing.
 func (h *Host) Kill(ctx context.Context) error {
+	h.tb.CountFault()
 	p := h.current()
 	if p == nil {
 		return nil
@@ -231,6 +232,7 @@ func (h *Host) Kill(ctx context.Context) error {
 
 // Reboot reboots the host cleanly and waits until it is ready again.
 func (h *Host) Reboot(ctx context.Context) error {
+	h.tb.CountFault()
 	p := h.current()
 	if p == nil || p.isOff() {
 		return fmt.Errorf("reboot %s: %w", h.Name, ErrOff)
@@ -258,7 +260,10 @@ func (h *Host) Reboot(ctx context.Context) error {
 
 // Pause freezes all processes of the host. Its kernel still acknowledges
 // packets, so call [Host.Unplug] too for a host that seems dead.
-func (h *Host) Pause(ctx context.Context) error { return h.freeze(ctx, true) }
+func (h *Host) Pause(ctx context.Context) error {
+	h.tb.CountFault()
+	return h.freeze(ctx, true)
+}
 
 // Resume continues a paused host.
 func (h *Host) Resume(ctx context.Context) error { return h.freeze(ctx, false) }
@@ -275,7 +280,10 @@ func (h *Host) freeze(ctx context.Context, frozen bool) error {
 
 // Unplug unplugs the host's network cable. It stays unplugged across reboots,
 // until [Host.Plug] or [Testbed.Heal].
-func (h *Host) Unplug(ctx context.Context) error { return h.tb.net.cable(ctx, h.index, false) }
+func (h *Host) Unplug(ctx context.Context) error {
+	h.tb.CountFault()
+	return h.tb.net.cable(ctx, h.index, false)
+}
 
 // Plug plugs the network cable in again.
 func (h *Host) Plug(ctx context.Context) error { return h.tb.net.cable(ctx, h.index, true) }
@@ -354,6 +362,7 @@ const fillFile = ".testbed-fill"
 // FillDisk uses all free space of the file system that holds dir, a folder on
 // the host.
 func (h *Host) FillDisk(ctx context.Context, dir string) error {
+	h.tb.CountFault()
 	const script = `cd "$1" || exit 1
 fallocate -l "$(df -B1 --output=avail . | tail -n 1)" "$2" 2>/dev/null
 dd if=/dev/zero bs=4k >>"$2" 2>/dev/null

@@ -27,6 +27,7 @@ type Shape struct {
 // Shape makes both directions between two nodes slow or lossy, until
 // [Testbed.Heal] or the zero Shape.
 func (tb *Testbed) Shape(ctx context.Context, a, b string, s Shape) error {
+	tb.CountFault()
 	if s.Delay < 0 || s.Jitter < 0 || s.Loss < 0 || s.Loss > 1 {
 		return fmt.Errorf("testbed: shape %+v: want times of at least 0 and a loss of 0 to 1", s)
 	}

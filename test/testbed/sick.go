@@ -17,6 +17,7 @@ echo; read -r _; fsfreeze --unfreeze /proc/self/fd/3`
 
 // FreezeDisk makes every write to the host's disk wait, until [Host.ThawDisk] or [Host.Kill]. No signal ends a process that waits.
 func (h *Host) FreezeDisk() error {
+	h.tb.CountFault()
 	dir := h.mounted.Load()
 	if dir == nil {
 		return fmt.Errorf("freeze the disk of %s: %w", h.Name, ErrOff)
@@ -49,6 +50,7 @@ func (h *Host) ThawDisk() error {
 
 // MakeReadOnly mounts directories read-only until the host boots again. Files that are open can still be written.
 func (h *Host) MakeReadOnly(ctx context.Context, dirs ...string) error {
+	h.tb.CountFault()
 	const script = `for d; do [ ! -d "$d" ] || { mount --bind "$d" "$d" && mount -o remount,bind,ro "$d"; } || exit; done`
 	_, err := h.Exec(ctx, append([]string{"/bin/sh", "-c", script, "remount"}, dirs...)...)
 	return err

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -102,6 +103,7 @@ type Testbed struct {
 	net    *network
 	ctl    *Controller
 	hosts  []*Host
+	faults atomic.Int64
 
 	closing sync.Once
 	closed  error
@@ -273,6 +275,12 @@ func (tb *Testbed) Host(i int) *Host { return tb.hosts[i] }
 // Controller returns the machine from which the hosts are managed.
 func (tb *Testbed) Controller() *Controller { return tb.ctl }
 
+// Faults returns how often a host, a disk or a link was made to fail.
+func (tb *Testbed) Faults() int64 { return tb.faults.Load() }
+
+// CountFault counts a fault that the testbed cannot see, such as a killed process.
+func (tb *Testbed) CountFault() { tb.faults.Add(1) }
+
 // Home returns a folder that can serve as a user's home on the controller. Its
 // .ssh holds the files below.
 func (tb *Testbed) Home() string { return tb.path("home") }
@@ -298,6 +306,7 @@ func (tb *Testbed) SSH(ctx context.Context, user string, h *Host, words ...strin
 // Cut drops every frame between two nodes, each the name of a host or
 // [ControllerName]. The cut persists across reboots until [Testbed.Heal].
 func (tb *Testbed) Cut(ctx context.Context, a, b string) error {
+	tb.CountFault()
 	l, err := tb.link(a, b)
 	if err != nil {
 		return err
@@ -308,6 +317,7 @@ func (tb *Testbed) Cut(ctx context.Context, a, b string) error {
 // CutOneWay drops every frame from one node to another; the other direction
 // works.
 func (tb *Testbed) CutOneWay(ctx context.Context, from, to string) error {
+	tb.CountFault()
 	l, err := tb.link(from, to)
 	if err != nil {
 		return err

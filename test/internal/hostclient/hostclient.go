@@ -15,7 +15,9 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-var eventually = testutil.Waiter{Limit: 3 * time.Minute, Pause: 100 * time.Millisecond}.NoError
+const patience = 3 * time.Minute
+
+var eventually = testutil.Waiter{Limit: patience, Pause: 100 * time.Millisecond}.NoError
 
 // Addresses returns the client addresses of the servers on some hosts.
 func Addresses(hosts []*testbed.Host) (servers []string) {

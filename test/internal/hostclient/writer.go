@@ -2,105 +2,282 @@ package hostclient
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
+	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A Write is a znode whose creation was acknowledged.
 type Write struct {
 	Path, Server string
-	At           time.Time
+	Began, At    time.Time // of the request, and of its answer
 }
 
-// A Writer is a client that creates one znode after the other, and records which of them were acknowledged.
-type Writer struct {
-	Conn *zk.Conn
-	Root string
-
-	// Read these after Halt.
-	Unknown int           // writes without an answer
+// A Report says what a writer has seen.
+type Report struct {
+	Writes  int           // that were acknowledged
+	Unknown int           // writes that failed, or had no answer
+	Expired int           // sessions; the writer goes on with a new one
+	Dropped int           // connections
 	Longest time.Duration // between two acknowledgements
-
-	pace  sample.Pace
-	stop  context.CancelFunc
-	done  sync.WaitGroup
-	mu    sync.Mutex
-	acked []Write
 }
 
-// StartWriter returns after the first writes below root. Between two writes is at least pause.
-func StartWriter(t *testing.T, conn *zk.Conn, root string, pause time.Duration) *Writer {
-	t.Helper()
-	Create(t, conn, root, nil)
-	ctx, stop := context.WithCancel(t.Context())
-	wr := &Writer{Conn: conn, Root: root, stop: stop}
-	wr.done.Go(func() { wr.run(ctx, pause) })
-	t.Cleanup(wr.Halt)
-	wr.Progress(t)
-	return wr
+// Options describe a writer.
+type Options struct {
+	Client client.Config // without OnState
+	Root   string        // the parent of the znodes; the writer creates it if it is missing
+	Pause  time.Duration // the least time between two writes
+
+	// Steady keeps to Pause in every tier. Otherwise, see [sample.Pace].
+	Steady bool
+	// Value returns the data of a znode. By default, that is its path.
+	Value func(path string) []byte
+	// Then is called after each acknowledged write. If it returns an error, the writer goes on with a new session.
+	Then func(context.Context, *client.Client, Write) error
 }
 
-func (wr *Writer) run(ctx context.Context, pause time.Duration) {
-	last := time.Now()
-	for n := 0; ctx.Err() == nil; n++ {
-		path := fmt.Sprintf("%s/n%08d", wr.Root, n)
-		if _, err := wr.Conn.Create(path, []byte(path), 0, zk.WorldACL(zk.PermAll)); err != nil {
-			wr.Unknown++
-		} else {
-			now := time.Now()
-			wr.Longest, last = max(wr.Longest, now.Sub(last)), now
-			wr.mu.Lock()
-			wr.acked = append(wr.acked, Write{path, wr.Conn.Server(), now})
-			wr.mu.Unlock()
-		}
-		select {
-		case <-ctx.Done():
-		case <-wr.pace.Next(pause):
+// A Writer is a client that creates one znode after the other, and records which of them were acknowledged. Each of its
+// sessions also has an ephemeral znode. It uses only operations that Apache ZooKeeper 3.4 has.
+type Writer struct {
+	Options
+	pace sample.Pace
+	halt context.CancelFunc
+	done sync.WaitGroup
+
+	mu      sync.Mutex
+	session *client.Client
+	alive   string // the ephemeral znode of the session, if it has been created
+	acked   []Write
+	report  Report
+	last    error
+}
+
+// NewWriter starts a writer. The caller must close it.
+func NewWriter(o Options) *Writer {
+	ctx, halt := context.WithCancel(context.Background())
+	w := &Writer{Options: o, halt: halt}
+	w.Client.OnState = func(s client.State) {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if s == client.Connecting && w.alive != "" {
+			w.report.Dropped++
 		}
 	}
+	w.done.Go(func() {
+		for ok := true; ok; ok = w.wait(ctx, max(w.Pause, 100*time.Millisecond)) {
+			w.fail(w.writeInSession(ctx))
+		}
+	})
+	return w
 }
 
-// Halt ends the writes.
-func (wr *Writer) Halt() {
-	wr.stop()
-	wr.done.Wait()
+// StartWriter starts a writer that lasts as long as the test, and returns after its first writes.
+func StartWriter(t *testing.T, o Options) *Writer {
+	t.Helper()
+	w := NewWriter(o)
+	t.Cleanup(w.Close)
+	w.Progress(t)
+	return w
+}
+
+// wait pauses, and reports whether the writer goes on.
+func (w *Writer) wait(ctx context.Context, pause time.Duration) bool {
+	next := w.pace.Next
+	if w.Steady {
+		next = time.After
+	}
+	select {
+	case <-ctx.Done():
+	case <-next(pause):
+	}
+	return ctx.Err() == nil
+}
+
+func (w *Writer) fail(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.last = err
+}
+
+// writeInSession writes until the session or ctx ends. In the second case, the session stays open.
+func (w *Writer) writeInSession(ctx context.Context) error {
+	c, err := client.Open(ctx, w.Client)
+	if err != nil {
+		return err
+	}
+	w.use(c, "")
+	prefix := fmt.Sprintf("%s/%x-", w.Root, uint64(c.Session().ID))
+	for n, alive := 0, false; c.Err() == nil && ctx.Err() == nil; n++ {
+		if !alive {
+			if alive = w.create(ctx, c, prefix+"alive", client.Ephemeral); alive {
+				w.use(c, prefix+"alive")
+				continue
+			}
+		} else if write, ok := w.write(ctx, c, fmt.Sprint(prefix, n)); ok && w.Then != nil {
+			if err := w.Then(ctx, c, write); err != nil && ctx.Err() == nil {
+				c.Leave()
+				return err
+			}
+		}
+		w.wait(ctx, w.Pause)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if c.Err() != nil {
+		w.report.Expired++
+		w.alive = ""
+	}
+	return c.Err()
+}
+
+func (w *Writer) use(c *client.Client, alive string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.session, w.alive = c, alive
+}
+
+// create makes one attempt, and reports whether the znode exists. Only this writer uses its name.
+func (w *Writer) create(ctx context.Context, c *client.Client, path string, mode client.Mode) bool {
+	data := []byte(path)
+	if w.Value != nil {
+		data = w.Value(path)
+	}
+	_, err := c.Create(ctx, path, data, mode)
+	if errors.Is(err, client.ErrNoNode) {
+		_, _ = c.Create(ctx, w.Root, nil) // another writer may be faster
+		_, err = c.Create(ctx, path, data, mode)
+	}
+	w.fail(err)
+	return err == nil || errors.Is(err, client.ErrNodeExists)
+}
+
+func (w *Writer) write(ctx context.Context, c *client.Client, path string) (Write, bool) {
+	began := time.Now()
+	ok := w.create(ctx, c, path, client.Persistent)
+	write := Write{path, c.Session().Server, began, time.Now()}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !ok {
+		if ctx.Err() == nil {
+			w.report.Unknown++
+		}
+		return write, false
+	}
+	if n := len(w.acked); n > 0 {
+		w.report.Longest = max(w.report.Longest, write.At.Sub(w.acked[n-1].At))
+	}
+	w.report.Writes++
+	w.acked = append(w.acked, write)
+	return write, true
+}
+
+// Halt ends the writes. The session stays.
+func (w *Writer) Halt() {
+	w.halt()
+	w.done.Wait()
+}
+
+// Close ends the writes and the session.
+func (w *Writer) Close() {
+	if w.Halt(); w.session == nil {
+		return
+	}
+	if w.session.Session().State == client.Connected {
+		_ = w.session.Close() // otherwise the session expires
+	}
+	w.session.Leave()
+}
+
+// Session returns the present session, or nil before the first one.
+func (w *Writer) Session() *client.Client {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.session
 }
 
 // Acked returns the writes that were acknowledged until now.
-func (wr *Writer) Acked() []Write {
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	return slices.Clone(wr.acked)
+func (w *Writer) Acked() []Write {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.acked)
+}
+
+// Report returns what the writer has seen since its start.
+func (w *Writer) Report() Report {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.report
+}
+
+// Await waits until n more writes are acknowledged.
+func (w *Writer) Await(ctx context.Context, n int) error {
+	for want := w.Report().Writes + n; w.Report().Writes < want; {
+		w.pace.Hurry(time.Second)
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			return errors.Join(fmt.Errorf("%d of %d further writes were not acknowledged", want-w.report.Writes, n), w.last)
+		}
+	}
+	return nil
 }
 
 // Progress waits until more writes are acknowledged.
-func (wr *Writer) Progress(t *testing.T) {
+func (w *Writer) Progress(t *testing.T) {
 	t.Helper()
-	before := len(wr.Acked())
-	eventually(t, "progress of the writing client", func() error {
-		wr.pace.Hurry(time.Second)
-		if n := len(wr.Acked()); n < before+20 {
-			return fmt.Errorf("%d writes acknowledged before and %d now", before, n)
-		}
-		return nil
-	})
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	if err := w.Await(ctx, 20); err != nil {
+		t.Fatalf("the writer makes no progress: %v", err)
+	}
 }
 
-// WantWrites checks that the [Children] of a host include some writes.
-func WantWrites(t *testing.T, host string, have map[string]bool, acked []Write) {
-	t.Helper()
-	lost := slices.DeleteFunc(slices.Clone(acked), func(w Write) bool { return have[w.Path] })
-	for _, w := range lost[:min(3, len(lost))] {
-		t.Errorf("%s: %s is lost, which %s acknowledged at %s", host, w.Path, w.Server, w.At.UTC().Format("15:04:05.000"))
+// ErrLost says that a server lacks what it or another server has acknowledged.
+var ErrLost = errors.New("lost")
+
+// Check returns an error that wraps [ErrLost] if the server of a client lacks one of some writes, or the ephemeral znode of
+// the writer's session. It also refuses more znodes than the writer has asked for.
+func (w *Writer) Check(ctx context.Context, c *client.Client, acked []Write) error {
+	w.mu.Lock()
+	session, alive := w.session, w.alive
+	w.mu.Unlock()
+	have, err := List(ctx, c, w.Root)
+	if err != nil {
+		return err
 	}
-	if len(lost) > 0 {
-		t.Errorf("%s: %d of %d acknowledged writes are lost", host, len(lost), len(acked))
+	if lost := slices.DeleteFunc(slices.Clone(acked), func(write Write) bool { return have[write.Path] }); len(lost) > 0 {
+		return fmt.Errorf("%d of %d acknowledged writes are %w, first %s, which %s acknowledged at %s",
+			len(lost), len(acked), ErrLost, lost[0].Path, lost[0].Server, lost[0].At.UTC().Format("15:04:05.000"))
 	}
+	if alive != "" && !have[alive] && session.Session().State == client.Connected && session.Sync(ctx, "/") == nil {
+		return fmt.Errorf("the ephemeral znode %s is %w, and its session goes on", alive, ErrLost)
+	}
+	if r := w.Report(); len(have) > r.Writes+r.Unknown+r.Expired+2 { // the ephemeral znodes, and a write that is under way
+		return fmt.Errorf("there are %d znodes after %d writes", len(have), r.Writes+r.Unknown)
+	}
+	return nil
+}
+
+// List returns the paths that the server of a client has below root, after a sync.
+func List(ctx context.Context, c *client.Client, root string) (map[string]bool, error) {
+	if err := c.Sync(ctx, "/"); err != nil {
+		return nil, err
+	}
+	names, _, err := c.Children(ctx, root)
+	if err != nil && !errors.Is(err, client.ErrNoNode) {
+		return nil, err
+	}
+	have := make(map[string]bool, len(names))
+	for _, name := range names {
+		have[root+"/"+name] = true
+	}
+	return have, nil
 }
