@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	simFirst = flag.Uint64("plans.first", 1, "the first seed of TestGeneratedPlans")
-	simSeeds = flag.Uint64("plans.seeds", sample.Or[uint64](2000, 10000), "number of its seeds")
+	simFirst = flag.Uint64("plans.first", sample.Or(1+(sample.Seed()-1)%4*500, 1), "the first seed of TestGeneratedPlans")
+	simSeeds = flag.Uint64("plans.seeds", sample.Or[uint64](500, 10000), "number of its seeds")
 	simWrite = flag.String("plans.write", "", "file for the plan or refusal of each seed")
 )
 

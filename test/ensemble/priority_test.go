@@ -12,7 +12,7 @@ import (
 
 // TestOthersIgnorePriorities: server 1 is the favorite. The others have the lowest priority, and do not know the key.
 func TestOthersIgnorePriorities(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t) // it builds an earlier release
 	earlier := Released(t, "0a0c0bc3")
 	launchers := []Launcher{Zkctl(t), Java(t), func(config string) *exec.Cmd {
 		return exec.Command(earlier, "server", "start-foreground", "--config", config)

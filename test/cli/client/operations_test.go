@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,8 +15,6 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
-
-var all = flag.Bool("client.all", sample.All(), "also with Apache's servers 3.4 and 3.9")
 
 // An operation is one method of the client, on znodes below dir.
 type operation struct {
@@ -194,9 +191,7 @@ func TestOperations(t *testing.T) {
 	}
 	for _, s := range servers {
 		t.Run(s.name, func(t *testing.T) {
-			if s.rare && !*all {
-				t.Skip("only with -client.all")
-			}
+			sample.Case(t, !s.rare)
 			t.Parallel()
 			launch := s.launch(t)
 			e := ensemble.Start(t, ensemble.Options{Launch: func(int) ensemble.Launcher { return launch }, Config: map[string]string{"extendedTypesEnabled": "true"}})

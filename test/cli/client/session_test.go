@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/servertest"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/pki"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // TestExpiry keeps a client from its servers until they have ended its session.
@@ -240,9 +241,7 @@ func TestReadOnly(t *testing.T) {
 // TestUnknownRequest sends a request that a server does not know, and writes at once. Servers of version 3.4 close the
 // connection after the answer.
 func TestUnknownRequest(t *testing.T) {
-	if !*all {
-		t.Skip("only with -client.all")
-	}
+	sample.Omit(t)
 	launch := ensemble.JavaOf(t, ensemble.Line34)
 	e := ensemble.Start(t, ensemble.Options{Launch: func(int) ensemble.Launcher { return launch }})
 	ctx := patient(t)

@@ -2,7 +2,6 @@ package shell
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -16,8 +15,6 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
-
-var everyVersion = flag.Bool("shell.all", sample.All(), "compare with zkCli.sh of versions 3.8 and 3.9, each on servers of zkctl and of Apache")
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
@@ -47,10 +44,8 @@ func TestSameAsZkCli(t *testing.T) {
 	type version struct{ name, release string }
 	own, java38, java39 := version{"zkctl", ""}, version{"3.8", ""}, version{"3.9", ensemble.Reference}
 	for _, c := range []struct{ cli, server version }{{java38, own}, {java38, java38}, {java39, own}, {java39, java39}} {
-		if !*everyVersion && c != (struct{ cli, server version }{java38, own}) {
-			continue
-		}
 		t.Run("zkCli.sh "+c.cli.name+" on "+c.server.name, func(t *testing.T) {
+			sample.Case(t, c.cli == java38 && c.server == own)
 			launch := ensemble.Zkctl(t)
 			if c.server != own {
 				launch = ensemble.JavaOf(t, c.server.release, "zookeeper.extendedTypesEnabled=true")

@@ -105,7 +105,7 @@ const clickHouseConfig = `<yandex>
 </yandex>`
 
 func TestUndoUnderClickHouse(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	binary := need.Program(t, "clickhouse-server", "clickhouse-server")
 	e, ports := start(t, nil), freeport.Many(t, 2)
 	host, port, _ := strings.Cut(e.Addr(1), ":")
@@ -152,7 +152,7 @@ log.cleaner.enable=false
 `
 
 func TestUndoUnderKafka(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	jars := maven.ClassPath(t, "org.apache.kafka:kafka_2.13:3.9.1", "org.slf4j:slf4j-simple:1.7.36")
 	source, err := filepath.Abs("testdata/kafka/Load.java")
 	testutil.Must(t, err)

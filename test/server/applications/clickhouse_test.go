@@ -109,7 +109,7 @@ func startClickHouse(t *testing.T, w *world, name string) database {
 }
 
 func TestClickHouse(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
 	w.zkctl(t, "znode create /clickhouse")

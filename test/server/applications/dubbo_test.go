@@ -74,6 +74,7 @@ func (d *dubbo) replace(t *testing.T, signals ...syscall.Signal) {
 }
 
 func TestDubboRestart(t *testing.T) {
+	sample.Omit(t)
 	w := steady(t)
 	d := startDubbo(t, w)
 	w.run(t, d.driver, closingRestart)
@@ -82,7 +83,7 @@ func TestDubboRestart(t *testing.T) {
 }
 
 func TestDubboOperations(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", manySnapshots)
 	d := startDubbo(t, w)
@@ -100,7 +101,7 @@ func TestDubboOperations(t *testing.T) {
 }
 
 func TestDubboMigration(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := adopted(t, apachebed.Debian)
 	d := startDubbo(t, w)
@@ -110,7 +111,7 @@ func TestDubboMigration(t *testing.T) {
 }
 
 func TestDubboSecured(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w, password := secured(t, addUser("dubbo", "/dubbo", "/services"))
 	d := &dubbo{java: w.compile(t, "DubboDriver", dubbo33())}

@@ -10,7 +10,7 @@ import (
 
 // With its defaults, Flink restores a job from a checkpoint when it loses its connection.
 func TestFlink(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
 	driver := w.compileWith(t, "FlinkDriver", flink21(t)).start(t, "flink", "apps.FlinkDriver", strings.Join(w.servers, ","))

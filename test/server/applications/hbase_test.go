@@ -91,6 +91,7 @@ func (h *hbase) fail(t *testing.T) {
 }
 
 func TestHBaseRestart(t *testing.T) {
+	sample.Omit(t)
 	w := steady(t)
 	h := startHBase(t, w, 1)
 	w.run(t, h.driver, closingRestart)
@@ -98,7 +99,7 @@ func TestHBaseRestart(t *testing.T) {
 }
 
 func TestHBaseOperations(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", manySnapshots)
 	h := startHBase(t, w, 2)
@@ -108,7 +109,7 @@ func TestHBaseOperations(t *testing.T) {
 }
 
 func TestHBaseMigration(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := adopted(t, apachebed.Debian)
 	h := startHBase(t, w, 2)
@@ -118,7 +119,7 @@ func TestHBaseMigration(t *testing.T) {
 }
 
 func TestHBaseSecured(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w, password := secured(t, addUser("hbase", "/hbase"))
 	h := newHBase(t, w.site, slices.Concat(hbase26(), netty("4.1.105.Final"), group("io.netty", "4.1.105.Final", "netty-codec")))

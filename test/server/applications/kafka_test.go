@@ -90,7 +90,7 @@ func TestKafkaRestart(t *testing.T) {
 }
 
 func TestKafka(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	for _, release := range []struct {
 		name string
@@ -98,6 +98,7 @@ func TestKafka(t *testing.T) {
 		from apachebed.Layout
 	}{{"3.9", kafka39(), apachebed.Kafka39}, {"2.8", kafka28(), apachebed.Tarball34}} {
 		t.Run("operations-"+release.name, func(t *testing.T) {
+			sample.Long(t)
 			t.Parallel()
 			w := installed(t, "", manySnapshots)
 			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t)
@@ -106,6 +107,7 @@ func TestKafka(t *testing.T) {
 			verify(t, k.driver)
 		})
 		t.Run("migration-"+release.name, func(t *testing.T) {
+			sample.Long(t)
 			t.Parallel()
 			w := adopted(t, release.from)
 			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t)
@@ -117,7 +119,7 @@ func TestKafka(t *testing.T) {
 }
 
 func TestKafkaSecured(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	const section = "Kafka with logins and TLS"
 	w, password := secured(t, manySnapshots+"; "+owner("kafka"))
@@ -161,7 +163,7 @@ func (k *kafka) roll(t *testing.T, settings string) {
 }
 
 func TestKafkaToKRaft(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
 	k := newKafka(t, w.site, kafka39()).boot(t, 3).load(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // steadySources has programs with one session on each server. In each round, a session sets a watch, writes with the version that
@@ -131,6 +132,7 @@ func (c crowd) work(t *testing.T) (now map[string]tally) {
 
 // No client notices an upgrade or a rollback. Each one notices a restart that closes its connection.
 func TestClientsStayConnected(t *testing.T) {
+	sample.Omit(t)
 	w := installed(t, "--secure", optionalLogins+"; "+noStalls+"; "+longHold)
 	c := startCrowd(t, w)
 	before := c.work(t)

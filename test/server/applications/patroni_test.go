@@ -55,7 +55,7 @@ func startPatroni(t *testing.T, w *world, name string) (*process, database) {
 }
 
 func TestPatroni(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
 	const key = "/patroni/main/leader"

@@ -127,7 +127,7 @@ func (m *meter) dubbo(t *testing.T) func(round int) {
 }
 
 func TestSpeed(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	if min(*partitions, *subscribers, *rounds) < 1 {
 		t.Fatal("the numbers of partitions, subscribers and rounds must be at least 1")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // Whole ensembles change from Apache's server to zkctl and back on the same
@@ -21,19 +22,19 @@ import (
 // least two.
 func TestDataDirectories(t *testing.T) {
 	for _, x := range []struct {
-		line    kind
-		method  string // snapshot.compression.method
-		suffix  string
-		sampled bool
+		line   kind
+		method string // snapshot.compression.method
+		suffix string
+		always bool
 	}{
 		{apache34, "", "", true},
 		{apache, "", "", false}, {apache, "gz", ".gz", false}, {apache, "snappy", ".snappy", false},
 		{apache39, "", "", false}, {apache39, "gz", ".gz", false}, {apache39, "snappy", ".snappy", true},
 	} {
-		if !x.sampled && !*matrix {
-			continue
-		}
-		t.Run(string(x.line)+" "+x.method, func(t *testing.T) { exchangeDirectories(t, x.line, x.method, x.suffix) })
+		t.Run(string(x.line)+" "+x.method, func(t *testing.T) {
+			sample.Case(t, x.always)
+			exchangeDirectories(t, x.line, x.method, x.suffix)
+		})
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // The loggers whose messages afterFuzzySync needs, at level info.
@@ -62,9 +63,7 @@ func TestAfterFuzzySync(t *testing.T) {
 
 // TestFuzzySyncOfApacheAlone shows that the false alarm needs no server of zkctl.
 func TestFuzzySyncOfApacheAlone(t *testing.T) {
-	if !*matrix {
-		t.Skip("only with -interop.matrix")
-	}
+	sample.Long(t)
 	e := newKinds(t, []kind{apache39, apache39, apache39}).start(t)
 	leader := e.WaitLeader()
 	follower, c := leader%3+1, dial(t, e.Addr(leader))

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // These are the Debian packages that the tests of Apache's clients need.
@@ -36,7 +37,7 @@ func javaProgram(path, class string) []string {
 }
 
 func TestJavaClient(t *testing.T) {
-	needMatrix(t) // the sample has TestJavaClient39
+	sample.Omit(t) // the fixed part has TestJavaClient39
 	javaClient(t, "JavaClient").compare(t)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var leaderMoves = flag.Int("interop.moves", 0, "move the leader this often in TestClientsStayConnected, with the default clientHoldTime")
@@ -227,6 +228,7 @@ func TestClientsAreDroppedWithoutHoldTime(t *testing.T) {
 // Our servers keep their clients if a server of Apache follows, becomes the
 // leader, or is killed as the leader.
 func TestClientsStayConnectedBesideApache(t *testing.T) {
+	sample.Omit(t)
 	const java = 3 // it wins an election unless another server has more transactions
 	programs := []program{steadyKazoo(t), compileC(t, "steady.c")}
 	o, launchers := holding(longHold), []ensemble.Launcher{ours.launcher(t), ours.launcher(t), apache.launcher(t)}

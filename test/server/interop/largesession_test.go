@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var ephemerals = flag.Int("interop.ephemerals", 8000, "ephemerals of the session in TestLargeSessionEnds")
@@ -22,12 +23,9 @@ var ephemerals = flag.Int("interop.ephemerals", 8000, "ephemerals of the session
 // The paths of a session's ephemerals are longer than any transaction that an Apache server reads.
 // The session ends without an election, and all servers can read their logs afterwards.
 func TestLargeSessionEnds(t *testing.T) {
-	all := [][]kind{{apache34, apache39, ours}}
-	if *matrix {
-		all = append(all, []kind{ours, ours, ours}, []kind{apache, apache, ours})
-	}
-	for _, of := range all {
+	for i, of := range [][]kind{{apache34, apache39, ours}, {ours, ours, ours}, {apache, apache, ours}} {
 		t.Run(fmt.Sprint(of), func(t *testing.T) {
+			sample.Case(t, i == 0)
 			k := newKinds(t, of)
 			o := k.options(0)
 			o.Config["snapCount"], o.Config["syncLimit"] = "1000000", "50"

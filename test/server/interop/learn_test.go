@@ -15,6 +15,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // zkctl leaders bring Apache learners up to date, and Apache leaders bring
@@ -24,15 +25,16 @@ import (
 func TestLearnersOfOtherKind(t *testing.T) {
 	for _, x := range []struct {
 		leads, learns kind
-		sampled       bool
+		always        bool
 	}{
-		{ours, apache34, false}, {apache34, ours, true},
+		{ours, apache34, false}, {apache34, ours, false},
 		{ours, apache, true}, {apache, ours, false},
 		{ours, apache39, false}, {apache39, ours, true},
 	} {
-		if x.sampled || *matrix {
-			t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) { learn(t, x.leads, x.learns) })
-		}
+		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) {
+			sample.Case(t, x.always)
+			learn(t, x.leads, x.learns)
+		})
 	}
 }
 
@@ -99,11 +101,12 @@ func learn(t *testing.T, leads, learns kind) {
 func TestLearnersFromLog(t *testing.T) {
 	for _, x := range []struct {
 		leads, learns kind
-		sampled       bool
+		always        bool
 	}{{ours, apache, true}, {apache, ours, false}, {ours, apache39, false}, {apache39, ours, false}, {ours, apache34, false}} {
-		if x.sampled || *matrix {
-			t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) { learnFromLog(t, x.leads, x.learns) })
-		}
+		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) {
+			sample.Case(t, x.always)
+			learnFromLog(t, x.leads, x.learns)
+		})
 	}
 }
 
@@ -140,10 +143,8 @@ func learnFromLog(t *testing.T, leads, learns kind) {
 // new one.
 func TestLearnerThatCannotTruncate(t *testing.T) {
 	for _, leads := range []kind{apache, ours, apache34, apache39} {
-		if leads != apache && !*matrix {
-			continue
-		}
 		t.Run(fmt.Sprintf("%s leads", leads), func(t *testing.T) {
+			sample.Case(t, leads == apache)
 			o := newKinds(t, []kind{leads, leads, ours, ours}).options(1)
 			o.Config["clientHoldTime"] = "0" // as in learn
 			e := ensemble.Start(t, o)

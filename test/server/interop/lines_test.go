@@ -8,6 +8,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // compile compiles a Java program in testdata with a class path and returns the
@@ -46,7 +47,10 @@ func clientOf(t *testing.T, release string) program {
 
 // A client of 3.4 has neither create2 nor today's watches, and uses older
 // formats for the handshake, for setting watches and for closing a session.
-func TestJavaClient34(t *testing.T) { clientOf(t, ensemble.Line34).compare(t) }
+func TestJavaClient34(t *testing.T) {
+	sample.Omit(t) // the fixed part has TestJavaClient39
+	clientOf(t, ensemble.Line34).compare(t)
+}
 
 // The client of the newest release line runs the same program as any other Java
 // client.

@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,8 +10,6 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
-
-var matrix = flag.Bool("interop.matrix", sample.All(), "every mixture of servers, each way to lose a leader, instead of a sample")
 
 // A lineup describes the servers of an ensemble, and the order and way in which
 // they become leader.
@@ -144,12 +141,17 @@ func leaderSteps(voters []kind, i int, each bool) []step {
 // Servers of all kinds form an ensemble, and servers of each kind lead it,
 // while clients write.
 func TestMixedEnsembles(t *testing.T) {
-	all := sampleLineups()
-	if *matrix {
-		all = wholeMatrix()
+	for i, l := range sampleLineups() {
+		t.Run(l.String(), func(t *testing.T) {
+			sample.Case(t, i == 0)
+			l.play(t)
+		})
 	}
-	for _, l := range all {
-		t.Run(l.String(), l.play)
+	for _, l := range wholeMatrix() {
+		t.Run("matrix "+l.String(), func(t *testing.T) {
+			sample.Long(t) // it needs a quiet machine
+			l.play(t)
+		})
 	}
 }
 

@@ -10,18 +10,25 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // An ensemble of Apache servers migrates to zkctl and back while clients write.
 // One server after another is replaced, with the same files and the same
 // zoo.cfg. The matrix has three and five servers of each release line.
 func TestRollingMigration(t *testing.T) {
-	needMatrix(t) // the sample has TestMixedEnsembles and test/hosts/migration
 	for _, x := range []struct {
 		line    kind
 		servers int
 	}{{apache, 3}, {apache34, 3}, {apache39, 3}, {apache34, 5}, {apache, 5}, {apache39, 5}} {
-		t.Run(fmt.Sprintf("%d of %s", x.servers, x.line), func(t *testing.T) { migrate(t, x.line, x.servers) })
+		t.Run(fmt.Sprintf("%d of %s", x.servers, x.line), func(t *testing.T) {
+			if x.servers > 3 {
+				sample.Long(t)
+			} else {
+				sample.Omit(t) // the fixed part has TestMixedEnsembles and test/hosts/migration
+			}
+			migrate(t, x.line, x.servers)
+		})
 	}
 }
 
@@ -100,7 +107,7 @@ func replace(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[
 // -9. Each kind starts from the snapshots and logs of the other one, including
 // the sessions in them.
 func TestAlternatingServersOnSameFiles(t *testing.T) {
-	needMatrix(t) // the sample has TestDataDirectories
+	sample.Omit(t) // the fixed part has TestDataDirectories
 	k := newKinds(t, []kind{apache}, ours)
 	e := k.start(t)
 	ws := startWriters(t, e)

@@ -11,16 +11,15 @@ import (
 
 	"github.com/zkctl/zkctl/internal/past"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // Earlier states are read from the files of running Apache servers, after a change of the leader and after the old
 // leader has caught up. They equal what clients read then.
 func TestPastOfApache(t *testing.T) {
-	if !*matrix {
-		t.Skip("needs -interop.matrix; TestFilesOfApache of internal/past reads stored files of these servers")
-	}
 	for _, line := range []kind{apache34, apache, apache39} {
 		t.Run(string(line), func(t *testing.T) {
+			sample.Omit(t) // TestFilesOfApache of internal/past reads stored files of these servers
 			e := newKinds(t, []kind{line, line, line}).start(t)
 			states := map[past.Zxid]map[string]znode{}
 			note := func() {

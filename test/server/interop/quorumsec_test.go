@@ -16,6 +16,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/pki"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // peerLogins is a login configuration for servers. The second user is for a
@@ -242,7 +243,7 @@ func TestQuorumTLS(t *testing.T) {
 func TestQuorumTLSRollingSwitch(t *testing.T) {
 	for name, of := range map[string][]kind{"ours": {ours, ours, ours}, "mixed": {ours, apache, ours}} {
 		t.Run(name, func(t *testing.T) {
-			needMatrixFor(t, "TestQuorumTLSRollingSwitch/mixed")
+			sample.Case(t, name == "ours")
 			rollingSwitch(t, of)
 		})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A reconfigCase is a request to which Apache's servers and zkctl have to give
@@ -172,7 +173,7 @@ func cutVersion(text string) string {
 }
 
 // TestReconfigAnswers requests the same changes from Apache's servers and from
-// zkctl. With -interop.matrix, it also tests version 3.9, and servers that may
+// zkctl. With all cases, it also tests version 3.9, and servers that may
 // have several addresses.
 func TestReconfigAnswers(t *testing.T) {
 	for _, x := range []struct {
@@ -184,10 +185,8 @@ func TestReconfigAnswers(t *testing.T) {
 		{"3.8, several addresses", "", "true", addressCases},
 		{"3.9, several addresses", ensemble.Reference, "true", addressCases},
 	} {
-		if x.name != "3.8" && !*matrix {
-			continue
-		}
 		t.Run(x.name, func(t *testing.T) {
+			sample.Case(t, x.name == "3.8")
 			play := func(launch func(sid int) ensemble.Launcher) (got []string) {
 				o := reconfigOptions(launch)
 				o.Config["multiAddress.enabled"] = x.several

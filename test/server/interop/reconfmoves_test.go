@@ -11,6 +11,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A place is the ports and the role of a server.
@@ -119,7 +120,7 @@ var mixtures = []struct {
 func eachMixture(t *testing.T, test func(t *testing.T, e *ensemble.Ensemble, leader int)) {
 	for _, x := range mixtures {
 		t.Run(x.name, func(t *testing.T) {
-			needMatrixFor(t, "TestReconfigMoves/theirs_lead", "TestReconfigRoles/ours_lead")
+			sample.Case(t, t.Name() != "TestReconfigMoves/theirs_lead" && t.Name() != "TestReconfigRoles/ours_lead")
 			e := reconfigurable(t, kindsOf(t, x.java...))
 			test(t, e, lead(e, x.leaders...))
 		})
@@ -208,7 +209,7 @@ func TestReconfigRoles(t *testing.T) {
 func TestReconfigGroups(t *testing.T) {
 	for _, x := range mixtures {
 		t.Run(x.name, func(t *testing.T) {
-			needMatrixFor(t, "TestReconfigGroups/theirs_lead")
+			sample.Case(t, x.name != "theirs lead")
 			o := reconfigOptions(kindsOf(t, x.java...))
 			o.Config["group.1"], o.Config["weight.3"] = "1:2:3", "2"
 			e := ensemble.Start(t, o)
@@ -282,7 +283,7 @@ func TestReconfigOneToThree(t *testing.T) {
 		java []int
 	}{{"ours", nil}, {"ours first", []int{2}}, {"theirs first", []int{1}}} {
 		t.Run(x.name, func(t *testing.T) {
-			needMatrixFor(t, "TestReconfigOneToThree/theirs_first")
+			sample.Case(t, x.name != "theirs first")
 			o := reconfigOptions(kindsOf(t, x.java...))
 			o.Servers, o.Config["standaloneEnabled"] = 1, "false"
 			e := ensemble.Start(t, o)

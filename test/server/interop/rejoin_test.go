@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A zkctl server with a damaged log rejoins an ensemble with Apache servers.
@@ -18,14 +19,15 @@ import (
 func TestRejoinMixed(t *testing.T) {
 	for _, x := range []struct {
 		leads, other kind
-		sampled      bool
+		always       bool
 	}{
 		{apache, apache, true}, {ours, apache39, false},
 		{apache34, apache34, false}, {apache39, apache39, false}, {ours, apache34, false}, {ours, apache, false},
 	} {
-		if x.sampled || *matrix {
-			t.Run(fmt.Sprintf("%s leads %s", x.leads, x.other), func(t *testing.T) { rejoinMixed(t, x.leads, x.other) })
-		}
+		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.other), func(t *testing.T) {
+			sample.Case(t, x.always)
+			rejoinMixed(t, x.leads, x.other)
+		})
 	}
 }
 

@@ -4,14 +4,15 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // TestReleases runs the client, the files and the servers of each of Apache's releases with zkctl. test/hosts/migration has
 // a test of the same name for zkctl migrate.
 func TestReleases(t *testing.T) {
-	needMatrix(t)
 	for _, release := range ensemble.ApacheReleases() {
 		t.Run(release, func(t *testing.T) {
+			sample.Long(t)
 			theirs, killed := kind("Apache's "+release), losses()[0]
 			t.Run("client", func(t *testing.T) { clientOf(t, release).compare(t) })
 			t.Run("data", func(t *testing.T) { exchangeDirectories(t, theirs, "", "") })

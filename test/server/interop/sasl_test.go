@@ -6,6 +6,7 @@ import (
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 const saslPackages = "python3-kazoo python3-pure-sasl"
@@ -36,7 +37,12 @@ func compareSASL(t *testing.T, p func(file string) program) {
 		p(file).sameAs(t, o, ours)
 	})
 	t.Run("mixed", func(t *testing.T) { // each kind of server leads in turn, and trusts what the others report about clients
-		needMatrixFor(t, "TestJavaClientSASL/mixed")
+		sample.Omit(t)
+		if ours == "" { // this case runs alone
+			o, _, file := saslOptions(t, 1, nil)
+			e := ensemble.Start(t, o)
+			ours = p(file).run(t, e.ConnectString(), roll(e))
+		}
 		o, java, file := saslOptions(t, 3, nil)
 		launch := java()
 		o.Launch = func(sid int) ensemble.Launcher {

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/session"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // Local sessions and read-only mode: raw clients get the same bytes from three
@@ -23,13 +24,14 @@ func TestSessionKinds(t *testing.T) {
 	for _, kind := range []struct {
 		name                     string
 		local, upgrade, readOnly bool
-		sampled                  int // which server is ours in the mixed ensemble of the sample
+		fixed                    int // which server is ours in the mixed ensemble of the integration tier
 	}{
-		{name: "local", local: true, sampled: 1},
-		{name: "local and read-only", local: true, upgrade: true, readOnly: true, sampled: 3},
-		{name: "read-only", readOnly: true, sampled: 1},
+		{name: "local", local: true, fixed: 1},
+		{name: "local and read-only", local: true, upgrade: true, readOnly: true, fixed: 3},
+		{name: "read-only", readOnly: true, fixed: 1},
 	} {
 		t.Run(kind.name, func(t *testing.T) {
+			sample.Case(t, kind.local && kind.readOnly)
 			o := options(3)
 			o.Config["maxSessionTimeout"] = "60000" // sessions must outlast slow restarts of servers
 			o.Config["localSessionsEnabled"] = fmt.Sprint(kind.local)
@@ -51,11 +53,12 @@ func TestSessionKinds(t *testing.T) {
 				return strings.Join(s.lines, "\n")
 			}
 			var ours, theirs string
-			t.Run("zkctl", func(t *testing.T) {
+			playOurs := func(t *testing.T) {
 				o := o
 				o.Launch = flagged(ensemble.Zkctl(t), "-D", readOnly)
 				ours = play(t, o)
-			})
+			}
+			t.Run("zkctl", playOurs)
 			t.Logf("transcript with ours:\n%s", ours)
 			t.Run("apache", func(t *testing.T) {
 				o := o
@@ -68,8 +71,9 @@ func TestSessionKinds(t *testing.T) {
 			for _, line := range sessionLines() {
 				for _, our := range []int{3, 1} { // usually, the last one leads
 					t.Run(fmt.Sprintf("with %s, server %d is ours", line, our), func(t *testing.T) {
-						if our != kind.sampled {
-							needMatrix(t)
+						sample.Case(t, line == apache && our == kind.fixed)
+						if ours == "" { // this case runs alone
+							playOurs(t)
 						}
 						o := o
 						zk, java := flagged(ensemble.Zkctl(t), "-D", readOnly)(0), javaFlagged(line.launcher(t), "-D"+readOnly)(0)
@@ -89,14 +93,8 @@ func TestSessionKinds(t *testing.T) {
 	}
 }
 
-// sessionLines returns the Apache release lines that support these kinds of
-// sessions: the machine's and, in the matrix, also the other one.
-func sessionLines() []kind {
-	if *matrix {
-		return []kind{apache, apache39}
-	}
-	return []kind{apache}
-}
+// sessionLines returns the Apache release lines that support these kinds of sessions.
+func sessionLines() []kind { return []kind{apache, apache39} }
 
 // flagged appends arguments to a server's command line.
 func flagged(l ensemble.Launcher, args ...string) func(int) ensemble.Launcher {

@@ -59,7 +59,10 @@ func mistakes() []mistake {
 // than Apache's servers alone.
 func TestMistakes(t *testing.T) {
 	for _, m := range mistakes() {
-		t.Run(m.name, m.compare)
+		t.Run(m.name, func(t *testing.T) {
+			sample.Case(t, len(m.safe) > 0 && len(m.same) > 0) // these can lose data with Apache's servers
+			m.compare(t)
+		})
 	}
 }
 

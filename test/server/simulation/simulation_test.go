@@ -19,7 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk/faultdisk"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/zab"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var (
@@ -48,7 +48,7 @@ func TestSimulation(t *testing.T) {
 		seeds = max(seeds/20, 1)
 	}
 	if seeds == defaultSeeds {
-		need.Integration(t)
+		sample.Long(t) // TestFirstSeeds and TestSeedsOfCommit have a tenth each
 	}
 	gc := debug.SetGCPercent(800) // the heap is small, and nearly all of it is garbage
 	t.Cleanup(func() { debug.SetGCPercent(gc) })

@@ -33,7 +33,7 @@ const source = "../../.."
 // TestPackages builds only for the system and the architecture of this machine.
 // For others, only one word of the command line differs.
 func TestPackages(t *testing.T) {
-	need.Integration(t)
+	sample.Long(t) // it downloads and compiles nfpm, which TestMacArchives does not need
 	for _, program := range []string{"make", "bash", "tar", "gzip"} {
 		_, err := exec.LookPath(program)
 		must(t, err)
@@ -42,9 +42,7 @@ func TestPackages(t *testing.T) {
 	pack(t, source, dist)
 	t.Run("sums", func(t *testing.T) { checkSums(t, dist) })
 	t.Run("licences", func(t *testing.T) { checkLicenses(t, dist) })
-	t.Run("archives for macOS", checkMacArchives)
 	t.Run("same bytes from another folder", func(t *testing.T) {
-		sample.Omit(t)
 		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
 		elsewhere, again := filepath.Join(t.TempDir(), "elsewhere"), t.TempDir()
 		copySource(t, elsewhere)
@@ -65,6 +63,9 @@ func pack(t *testing.T, dir, dist string, settings ...string) {
 	began := time.Now()
 	cmd := exec.CommandContext(t.Context(), "make", "package", "VERSION=v9.8.7-rc.1", "COMMIT=0123456789ab",
 		"SOURCE_DATE_EPOCH=1700000000", "SYSTEMS=linux", "ARCHS="+runtime.GOARCH, "DIST="+dist)
+	if !sample.All() { // with the profile, all packages would be compiled once more
+		cmd.Args = append(cmd.Args, "PGO=off")
+	}
 	cmd.Args = append(cmd.Args, settings...)
 	cmd.Dir = dir
 	testutil.Run(t, cmd)
@@ -79,9 +80,10 @@ while [ "$1" != -o ]; do shift; done
 mkdir -p "${2%%/*}" && echo "$GOOS/$GOARCH" >"$2" && chmod +x "$2"
 `
 
-// checkMacArchives checks that each archive has its own program and those for
+// TestMacArchives checks that each archive has its own program and those for
 // all Linux hosts. make cross builds the real ones.
-func checkMacArchives(t *testing.T) {
+func TestMacArchives(t *testing.T) {
+	need.Integration(t)
 	goTool, err := exec.LookPath("go")
 	must(t, err)
 	tools, dist := t.TempDir(), t.TempDir()

@@ -3,7 +3,6 @@ package migrate
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -25,8 +24,6 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
-
-var matrix = flag.Bool("matrix", sample.All(), "hand over ensembles and standalone servers of every release line")
 
 // relays matches the addresses of the relays. Apache's servers elect slowly through them.
 var relays = regexp.MustCompile(`(?m)^(server\.(\d)=127\.\d+\.\d+)\.\d+:`)
@@ -150,9 +147,10 @@ func TestThereAndBack(t *testing.T) {
 		servers       int
 	}{{ensemble.Line34, "3.4.14", 3}, {"", "3.8.0", 1}, {ensemble.Line39, "3.9.7", 1}} {
 		for _, servers := range []int{1, 3} {
-			if servers == x.servers || *matrix {
-				t.Run(fmt.Sprintf("%d of %s", servers, x.version), func(t *testing.T) { thereAndBack(t, x.line, x.version, servers) })
-			}
+			t.Run(fmt.Sprintf("%d of %s", servers, x.version), func(t *testing.T) {
+				sample.Case(t, servers == x.servers)
+				thereAndBack(t, x.line, x.version, servers)
+			})
 		}
 	}
 }
