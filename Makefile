@@ -75,7 +75,8 @@ test-status: runner ## for each suite: passed, flaky, failed, stale or never run
 test-all: runner ## like qualify, but from the beginning and without recording (root on Debian)
 	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -name all $(SUITES)
 
-runner:
+runner: bin/test/runner
+bin/test/runner: tools/runner $(wildcard tools/runner/*.go)
 	@CGO_ENABLED=0 $(FAST) go build -buildvcs=false -ldflags '-s -w' -o bin/test/ ./tools/runner
 
 # All packages test the same program, which is linked once.

@@ -123,9 +123,9 @@ func serverSuites() []suite {
 	return []suite{
 		{name: "soak", tier: integration, load: waiting, time: 62 * minute, fixed: 15 * second, about: server, packages: []string{"test/server/soak"},
 			flags: []string{"-soak.duration=${DURATION}", "-soak.rounds=60", "-soak.scale=20"}, variables: []string{"DURATION=1h"}},
-		{name: "interop", tier: integration, time: 8 * minute, fixed: 3 * minute, about: server,
+		{name: "interop", tier: integration, time: 6 * minute, fixed: 4 * minute, about: server,
 			packages: []string{"test/server/interop"}, skip: matrixTests, split: "test/server/interop"},
-		{name: "applications", tier: integration, load: heavy, time: 30 * minute, fixed: 3 * minute, about: server,
+		{name: "applications", tier: integration, load: heavy, time: 30 * minute, fixed: minute, about: server,
 			packages: []string{"test/server/applications"}, flags: []string{"-parallel=2"}},
 		{name: "faults", tier: integration, load: heavy, time: 15 * minute, fixed: 30 * second, about: server,
 			packages: []string{"test/hosts/halfdead"}, skip: "^TestStability$", flags: []string{"-parallel=4"}},
@@ -134,11 +134,11 @@ func serverSuites() []suite {
 			before: "go run ./tools/datejumps -o '${WORK}/zkctl'", env: []string{binaryVariable + "=${WORK}/zkctl"},
 			flags:     []string{"-nemesis.duration=${DURATION}", "-nemesis.hosts=${HOSTS}", "-nemesis.init=${INIT}"},
 			variables: []string{"DURATION=10m", "HOSTS=3", "INIT=plain"}},
-		{name: "mistakes", tier: integration, load: heavy, time: 8 * minute, fixed: 90 * second, about: server, packages: []string{"test/server/mistakes"}},
+		{name: "mistakes", tier: integration, load: heavy, time: 4 * minute, fixed: minute, about: server, packages: []string{"test/server/mistakes"}},
 		{name: "kerberos", tier: integration, load: heavy, time: minute, fixed: minute, about: server, packages: []string{"test/server/kerberos"}},
 		{name: "overload", tier: integration, load: heavy, time: minute, fixed: minute, about: server, packages: []string{"test/server/overload"}},
-		{name: "packages", tier: integration, load: heavy, time: 3 * minute, fixed: minute, packages: []string{"test/shipped/packages"},
-			about: []string{"Makefile", "LICENSE", "tools/package.sh", "tools/nfpm", "cmd/zkctl/main.go", "cmd/zkctl/internal/cmd/meta", "pkg/program"}},
+		{name: "packages", tier: integration, load: heavy, time: 5 * minute, fixed: 30 * second, packages: []string{"test/shipped/packages"},
+			about: []string{"Makefile", "LICENSE", "tools/package.sh", "tools/licenses.sh", "tools/nfpm", "tools/nfpm.yaml", "cmd/zkctl/main.go", "cmd/zkctl/internal/cmd/meta", "pkg/program"}},
 	}
 }
 
@@ -148,9 +148,9 @@ func quickSuites() []suite {
 	core := withCommon([]string{"pkg/server"}, "pkg/purge")
 	return []suite{
 		{name: "commands", time: 2 * minute, fixed: 2 * minute, about: product(), packages: []string{"cmd/..."}},
-		{name: "installer", time: 6 * minute, fixed: 150 * second, about: withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/program"),
+		{name: "installer", time: 8 * minute, fixed: 2 * minute, about: withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/program"),
 			packages: []string{"pkg/install", "pkg/install/transport", "pkg/install/...", "pkg/doctor/...", "inventory/...", "templates/..."}, split: "pkg/install"},
-		{name: "simulation", time: 3 * minute, fixed: 40 * second, about: append(slices.Clone(core), "pkg/install/safety"), packages: []string{"test/server/simulation/..."},
+		{name: "simulation", time: 4 * minute, fixed: 40 * second, about: append(slices.Clone(core), "pkg/install/safety"), packages: []string{"test/server/simulation/..."},
 			flags: []string{"-simulation.seeds=${SEEDS}"}, variables: []string{"SEEDS=2000"}},
 		{name: "storage", time: 4 * minute, fixed: 40 * second, about: core, packages: []string{"pkg/server/storage/...", "pkg/server/inspect"}},
 		{name: "checker", load: heavy, time: 10 * minute, fixed: 90 * second, about: server, packages: []string{"test/server/checker"}, skip: "^TestNemesis$",
