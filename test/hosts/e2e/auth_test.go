@@ -47,24 +47,23 @@ func passwordOf(name, version string) string { return name + `"\; ä:` + hush + 
 
 // TestSecureRunningEnsemble switches logins and TLS on while a client with credentials writes. Then it replaces all passwords.
 func TestSecureRunningEnsemble(t *testing.T) {
-	testutil.Long(t, "a long scene")
 	t.Parallel()
 	w := boot(t, testbed.Plain).scene(t)
 	inv := w.installed(t)
-	stranger, _ := w.connect(t, w.hosts())
+	stranger, _ := w.Connect(t, w.Servers)
 	for _, znode := range []string{"/app", "/app/a", "/app/a/b", "/app/public", "/app/public/c"} {
 		gozk.Create(t, stranger, znode, "", 0)
 	}
-	w.login = "kafka:" + passwordOf("kafka", "1")
-	wr := w.startWriter(t)
+	w.Login = "kafka:" + passwordOf("kafka", "1")
+	wr := w.StartWriter(t)
 	rewrite := func(kafka string) {
-		must(t, os.WriteFile(inv, []byte(inventorySpec{extra: fmt.Sprintf(authSection, kafka)}.text(w.hosts())), 0o600))
+		must(t, os.WriteFile(inv, []byte(inventorySpec{extra: fmt.Sprintf(authSection, kafka)}.text(w.Servers)), 0o600))
 	}
 	run := func(code int, args ...string) string {
 		t.Helper()
-		r := w.exits(t, code, append(args, "-i", inv)...)
-		saysNot(t, r.all(), hush)
-		return r.all()
+		r := w.Exits(t, code, append(args, "-i", inv)...)
+		saysNot(t, r.All(), hush)
+		return r.All()
 	}
 	processes := w.watchProcesses(t)
 
@@ -77,7 +76,7 @@ func TestSecureRunningEnsemble(t *testing.T) {
 			LockedOut []struct{ Session, Login string }
 		}
 	}
-	must(t, json.Unmarshal([]byte(w.ok(t, "plan", "-i", inv, "-o", "json").stdout), &report))
+	must(t, json.Unmarshal([]byte(w.OK(t, "plan", "-i", inv, "-o", "json").Stdout), &report))
 	session := fmt.Sprintf("%#x", uint64(stranger.SessionID()))
 	if got := fmt.Sprint(report.Plan.LockedOut); got != "[{"+session+" none}]" {
 		t.Errorf("locked out: %s, want only %s", got, session)
@@ -101,16 +100,16 @@ func TestSecureRunningEnsemble(t *testing.T) {
 	says(t, run(0, "install"), "nothing to do")
 	wr.Progress(t)
 
-	w.login = "kafka:" + passwordOf("kafka", "2")
-	wr.check(t, inv)
+	w.Login = "kafka:" + passwordOf("kafka", "2")
+	w.verify(t, wr, inv)
 	w.changeUsers(t, inv, rewrite)
 	w.checkSecrets(t, processes())
 	for _, name := range []string{"kafka", "servers"} {
 		must(t, os.Remove(filepath.Join(filepath.Dir(inv), name)))
 	}
-	run(0, "restart", "--yes", "--only", w.others(w.leader(t, inv))[0].Name)
+	run(0, "restart", "--yes", "--only", w.Others(w.Leader(t, inv))[0].Name)
 	run(0, "uninstall", "--yes")
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		execIn(t, h, "test ! -e /etc/zkctl/managed-auth")
 	}
 }
@@ -119,21 +118,21 @@ func TestSecureRunningEnsemble(t *testing.T) {
 func (w *world) changeUsers(t *testing.T, inv string, rewrite func(kafka string)) {
 	t.Helper()
 	const former = ", previousPassword: {file: former}"
-	starts := func() string { return execIn(t, w.hosts()[0], "grep -c 'msg=started' /var/log/zkctl/zookeeper.log") }
+	starts := func() string { return execIn(t, w.Servers[0], "grep -c 'msg=started' /var/log/zkctl/zookeeper.log") }
 	before, guest := starts(), *w
 	install := func(code int, more string, flags ...string) string {
 		t.Helper()
 		rewrite(former + more)
-		r := w.exits(t, code, append([]string{"install", "-i", inv, "--yes"}, flags...)...)
-		saysNot(t, r.all(), hush, "restart server", "restart each")
-		return r.all()
+		r := w.Exits(t, code, append([]string{"install", "-i", inv, "--yes"}, flags...)...)
+		saysNot(t, r.All(), hush, "restart server", "restart each")
+		return r.All()
 	}
 	const added = "}\n    - {name: guest, password: {file: guest}"
 	writePasswords(t, inv, "1", "guest")
 	says(t, install(0, added), "without a restart")
 	says(t, install(0, added), "nothing to do")
-	guest.login = "guest:" + passwordOf("guest", "1")
-	conn, _ := guest.connect(t, w.hosts())
+	guest.Login = "guest:" + passwordOf("guest", "1")
+	conn, _ := guest.Connect(t, w.Servers)
 	defer conn.Close()
 	eventually(t, "a read of the new user", func() error { _, _, err := conn.Get("/app/public/c"); return err })
 	writePasswords(t, inv, "2", "guest")
@@ -152,15 +151,15 @@ func (w *world) changeUsers(t *testing.T, inv string, rewrite func(kafka string)
 // checkClosed checks the ACLs, and that each server refuses a client without a login.
 func (w *world) checkClosed(t *testing.T) {
 	t.Helper()
-	kafka, _ := w.connect(t, w.hosts())
+	kafka, _ := w.Connect(t, w.Servers)
 	defer kafka.Close()
 	for znode, want := range map[string]string{"/app/a/b": "[{31 sasl kafka}]", "/app/public/c": "[{31 sasl kafka} {1 world anyone}]", "/": "[{31 world anyone}]"} {
 		if list, _, err := kafka.GetACL(znode); err != nil || fmt.Sprint(list) != want {
 			t.Errorf("ACL of %s: %v, %v; want %s", znode, list, err, want)
 		}
 	}
-	for _, h := range w.hosts() {
-		if r := w.zkctl(t, "znode", "get", "--servers", h.Addr.String(), "/app/public/c"); r.code == 0 {
+	for _, h := range w.Servers {
+		if r := w.Zkctl(t, "znode", "get", "--servers", h.Addr.String(), "/app/public/c"); r.Code == 0 {
 			t.Errorf("%s serves a client without a login", h.Name)
 		}
 	}
@@ -169,7 +168,7 @@ func (w *world) checkClosed(t *testing.T) {
 // watchProcesses collects the command lines on the first host until the returned function is called.
 func (w *world) watchProcesses(t *testing.T) func() string {
 	t.Helper()
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `touch /run/watch; (while [ -e /run/watch ]; do ps -eww -o args; sleep 0.2; done) >/run/seen 2>&1 </dev/null &`)
 	return func() string { return execIn(t, h, "rm /run/watch; sort -u /run/seen") }
 }
@@ -179,7 +178,7 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 	t.Helper()
 	says(t, processes, "zoo.cfg")
 	saysNot(t, processes, hush)
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		if modes := execIn(t, h, "cd /etc/zkctl/managed-auth && stat -c '%a %U' . *"); modes != "700 zookeeper\n600 zookeeper" {
 			t.Errorf("%s: modes and owners: %s", h.Name, modes)
 		}
@@ -193,7 +192,7 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 			t.Errorf("%s has other former passwords than that of kafka", h.Name)
 		}
 	}
-	must(t, filepath.WalkDir(w.home, func(file string, e os.DirEntry, err error) error { // the logs of the runs
+	must(t, filepath.WalkDir(w.Home, func(file string, e os.DirEntry, err error) error { // the logs of the runs
 		if err == nil && e.Type().IsRegular() {
 			text, readErr := os.ReadFile(file)
 			saysNot(t, string(text), hush)
@@ -205,9 +204,9 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 
 // TestKerberosFromInventory installs a new ensemble with Kerberos, adds and removes a host, changes it to passwords, and opens it.
 func TestKerberosFromInventory(t *testing.T) {
+	d, inv := newLocalUser(t), demoInventory(t)
 	k := kdc.Start(t, kdc.Options{})
 	keytab, operator := k.Keytab("zookeeper/127.0.0.1", "zookeeper/127.0.0.4"), k.Keytab("ops")
-	d, inv := newLocalUser(t), demoInventory(t)
 	open := testutil.ReadFile(t, inv)
 	rewrite := func(format string, args ...string) {
 		text := strings.NewReplacer(args...).Replace(format)
@@ -223,11 +222,11 @@ func TestKerberosFromInventory(t *testing.T) {
   acls: [{path: /apps/hbase, acl: ["sasl:hbase@ZK.TEST:cdrwa"]}]
 `
 	rewrite(withKerberos, "KEYTAB", operator, "CONFIG", k.Config, "OPERATOR", operator)
-	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").all(), "nothing was changed", "zookeeper/127.0.0.1@ZK.TEST")
+	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").All(), "nothing was changed", "zookeeper/127.0.0.1@ZK.TEST")
 	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
-	saysNot(t, d.exits(t, 0, "install", "-i", inv, "--yes").all(), "restart server", "TLS")
-	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/apps/hbase").stdout, "hbase@ZK.TEST")
+	saysNot(t, d.exits(t, 0, "install", "-i", inv, "--yes").All(), "restart server", "TLS")
+	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/apps/hbase").Stdout, "hbase@ZK.TEST")
 	files := func() string {
 		paths := testutil.Glob(t, filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth/*"), 0)
 		var out []string
@@ -245,24 +244,24 @@ func TestKerberosFromInventory(t *testing.T) {
 	ports := freeport.Many(t, 3)
 	open = fmt.Appendf(open, "  - {name: zk4, address: 127.0.0.4, clientAddress: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}, config: {admin.enableServer: false}}\n", ports[0], ports[1], ports[2])
 	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "zk4 can join only when the leader has restarted", "4 of 4 servers serve")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").Stdout, "zk4 can join only when the leader has restarted", "4 of 4 servers serve")
 	d.exits(t, 0, "remove", "-i", inv, "zk4", "--yes")
 	open = open[:bytes.Index(open, []byte("  - {name: zk4"))]
 
 	writePasswords(t, inv, "1", "servers")
 	rewrite("auth: {servers: {password: {file: servers}}}\n")
-	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").all(), "stopped, because", "--allow-lockout")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").stdout, "clients can no longer log in", "step 2 of 3: use it")
+	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").All(), "stopped, because", "--allow-lockout")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").Stdout, "clients can no longer log in", "step 2 of 3: use it")
 	if got := files(); got != "jaas-4.conf 600" {
 		t.Errorf("files with a password: %s", got)
 	}
 	k.Stop()
 	rewrite("")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--revert").stdout, "step 3 of 3: remove them")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--revert").Stdout, "step 3 of 3: remove them")
 	if _, err := os.Stat(filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without auth, the directory is left: %v", err)
 	}
-	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
+	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
 }
 
 // TestSecuredMembersChange changes the members with reconfig while zkctl's own password changes, and locks a client out on purpose.
@@ -282,21 +281,21 @@ config:
 	writePasswords(t, inv, "1", "admin", "servers")
 	d.uninstallAtEnd(t, "-i", inv)
 	d.exits(t, 0, "install", "-i", inv, "--yes")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").stdout, "admin")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").stdout, "admin", "anyone")
-	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper/config").stdout, "admin")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").Stdout, "admin")
+	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").Stdout, "admin", "anyone")
+	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper/config").Stdout, "admin")
 
 	port := regexp.MustCompile(`client: (\d+)`).FindSubmatch(text)[1]
 	stranger := gozk.Client{Timeout: sessionTimeout}.Dial(t, "127.0.0.1:"+string(port))
 	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/zookeeper"); return err })
 	must(t, os.WriteFile(inv, bytes.Replace(text, []byte("auth:\n"), []byte("auth:\n  required: true\n"), 1), 0o600))
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").stdout, "would be locked out")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").Stdout, "would be locked out")
 	if _, _, err := stranger.Get("/zookeeper"); err == nil {
 		t.Error("a client without a login can still read")
 	}
 
 	writePasswords(t, inv, "2", "admin")
 	d.exits(t, 0, "remove", "-i", inv, "zk3", "--yes")
-	says(t, d.exits(t, 0, "install", "-i", inv).stdout, "nothing to do")
-	saysNot(t, d.exits(t, 0, "znode", "get", "-i", inv, "/zookeeper/config").stdout, "server.3")
+	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
+	saysNot(t, d.exits(t, 0, "znode", "get", "-i", inv, "/zookeeper/config").Stdout, "server.3")
 }

@@ -20,7 +20,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 	"github.com/zkctl/zkctl/test/pki"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // tlsWriter makes each write on a new connection with TLS, so that it notices every certificate that is refused.
@@ -146,7 +145,6 @@ func (e *localEnsemble) issueOwn(t *testing.T, ca *pki.Authority) {
 // An ensemble gets the operator's certificates, then an authority of zkctl, a second one after the loss of its key, and the
 // operator's again. A client writes with TLS all the time, and changes its files only when zkctl says so.
 func TestAuthoritiesUnderWriter(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	const own = "tls: {servers: {cert: '{name}.crt', key: '{name}.key', authorities: ca.pem}}\n"
 	e := installLocally(t, "# TLS\n")
@@ -156,22 +154,22 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	e.edit(t, "# TLS\n", own)
 	key := testutil.ReadFile(t, e.path("zk2.key"))
 	pki.Write(t, e.dir, "zk2.key", testutil.ReadFile(t, e.path("zk1.key")))
-	says(t, e.exits(t, 1, "install", "--yes").stderr, "nothing was changed", "zk2", "belongs to its private key")
+	says(t, e.exits(t, 1, "install", "--yes").Stderr, "nothing was changed", "zk2", "belongs to its private key")
 	pki.Write(t, e.dir, "zk2.key", key)
 	for _, form := range []string{"--diff", "--output=json"} {
-		saysNot(t, e.exits(t, 0, "install", "--dry-run", form).all(), "PRIVATE KEY", strings.Split(string(key), "\n")[1])
+		saysNot(t, e.exits(t, 0, "install", "--dry-run", form).All(), "PRIVATE KEY", strings.Split(string(key), "\n")[1])
 	}
-	says(t, e.exits(t, 0, "install", "--yes").all(), "step 3 of 3")
+	says(t, e.exits(t, 0, "install", "--yes").All(), "step 3 of 3")
 	if info, err := os.Stat(e.conf("zk2", "managed-tls/server.pem")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the key store: %v, %v", info, err)
 	}
 	w := e.startTLSWriter(t, e.clientTLS(t, "ca.pem", "client.pem"))
-	says(t, e.exits(t, 0, "install").stdout, "nothing to do")
-	says(t, e.exits(t, 1, "tls", "disable", "--yes").stderr, "remove tls.servers")
+	says(t, e.exits(t, 0, "install").Stdout, "nothing to do")
+	says(t, e.exits(t, 1, "tls", "disable", "--yes").Stderr, "remove tls.servers")
 
 	e.edit(t, "# TLS\n", "tls: {managed: true}\n")
-	says(t, e.exits(t, 1, "install", "--yes").stderr, "only your own authority", "zkctl tls rotate --authority")
-	says(t, e.exits(t, 0, "tls", "rotate", "--authority", "--yes").stdout, "next: give all clients")
+	says(t, e.exits(t, 1, "install", "--yes").Stderr, "only your own authority", "zkctl tls rotate --authority")
+	says(t, e.exits(t, 0, "tls", "rotate", "--authority", "--yes").Stdout, "next: give all clients")
 	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/next/operator.pem"))
 	e.exits(t, 0, "tls", "rotate", "--authority", "--switch", "--yes")
 	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
@@ -180,13 +178,13 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	e.replaceLostAuthority(t, w)
 
 	e.edit(t, "# TLS\n", own)
-	says(t, e.exits(t, 1, "install", "--yes").stderr, "it would refuse", "put the former authority and the new one into")
+	says(t, e.exits(t, 1, "install", "--yes").Stderr, "it would refuse", "put the former authority and the new one into")
 	pki.Write(t, e.dir, "ca.pem", append(ca.CertPEM(), testutil.ReadFile(t, e.path("hosts-tls/ca.pem"))...))
-	says(t, e.exits(t, 3, "tls", "status").stdout, "zk1 does not have the certificate in")
+	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk1 does not have the certificate in")
 	w.use(t, e.clientTLS(t, "ca.pem", "hosts-tls/operator.pem"))
 	r := e.exits(t, 0, "install", "--yes")
-	says(t, r.stdout, "clients that do not trust the authority", `+"CN=the operator's`)
-	saysNot(t, r.all(), "restart server")
+	says(t, r.Stdout, "clients that do not trust the authority", `+"CN=the operator's`)
+	saysNot(t, r.All(), "restart server")
 	w.use(t, e.clientTLS(t, "ca.pem", "client.pem"))
 	pki.Write(t, e.dir, "ca.pem", ca.CertPEM())
 	e.exits(t, 0, "tls", "rotate", "--yes")
@@ -200,23 +198,23 @@ func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	t.Helper()
 	step := func(code int, flags ...string) string {
 		t.Helper()
-		return e.exits(t, code, append([]string{"tls", "rotate", "--authority", "--yes"}, flags...)...).all()
+		return e.exits(t, code, append([]string{"tls", "rotate", "--authority", "--yes"}, flags...)...).All()
 	}
 	must(t, os.Remove(e.path("hosts-tls/ca.key")))
 	must(t, os.CopyFS(e.path("old"), os.DirFS(e.path("hosts-tls"))))
-	says(t, e.exits(t, 3, "tls", "status").stdout, "if it is lost: zkctl tls rotate --authority")
+	says(t, e.exits(t, 3, "tls", "status").Stdout, "if it is lost: zkctl tls rotate --authority")
 	says(t, step(1, "--switch"), "there is no new one")
 
 	says(t, step(0, "--only", "zk1"), "next: complete this step on the other hosts")
-	says(t, e.exits(t, 3, "tls", "status").stdout, "zk2 does not trust the new authority yet", "step 1 of 3 is not finished")
+	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk2 does not trust the new authority yet", "step 1 of 3 is not finished")
 	says(t, step(1, "--switch"), "zk2 does not trust")
 	e.exits(t, 0, "install", "--yes")
 	says(t, step(0), "nothing to do", "--switch")
 	must(t, os.Rename(e.path("hosts-tls"), e.path("current")))
 	must(t, os.CopyFS(e.path("hosts-tls"), os.DirFS(e.path("old"))))
-	says(t, e.exits(t, 1, "install", "--yes").stderr, "replaced with another copy")
+	says(t, e.exits(t, 1, "install", "--yes").Stderr, "replaced with another copy")
 	must(t, os.RemoveAll(e.path("hosts-tls")))
-	says(t, e.exits(t, 0, "install").stdout, "nothing to do")
+	says(t, e.exits(t, 0, "install").Stdout, "nothing to do")
 	must(t, os.Rename(e.path("current"), e.path("hosts-tls")))
 	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem"))
 
@@ -224,11 +222,11 @@ func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	e.exits(t, 0, "restart", "--yes", "--only", "zk1") // it joins servers with certificates of the former authority
 	says(t, step(1, "--finish"), "zk2 has no certificate of the new authority yet")
 	step(0, "--switch")
-	says(t, e.exits(t, 3, "tls", "status").stdout, "step 2 of 3 is done", "--finish")
+	says(t, e.exits(t, 3, "tls", "status").Stdout, "step 2 of 3 is done", "--finish")
 	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
 
 	step(0, "--finish", "--only", "zk1")
-	says(t, e.exits(t, 3, "tls", "status").stdout, "zk2 still trusts another authority")
+	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk2 still trusts another authority")
 	step(0, "--finish")
 	e.exits(t, 0, "tls", "status")
 	if n := len(authority.ParseCerts(testutil.ReadFile(t, e.path("hosts-tls/ca.pem")))); n != 1 {

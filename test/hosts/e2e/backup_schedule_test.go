@@ -22,15 +22,15 @@ const (
 // hosts that have lost everything. Without -both, each flavour has only one of the parts that do not depend on it.
 func scheduledBackups(t *testing.T, w *world) {
 	plain := w.installed(t)
-	k, pids := w.keep(t, w.hosts()), w.pids(t)
-	harness.ExecAll(t, w.hosts(), "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
+	k, pids := w.keep(t, w.Servers), w.pids(t)
+	harness.ExecAll(t, w.Servers, "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
 	inv := w.scheduleBackup(t, time.Now().Add(-10*time.Minute))
-	says(t, w.ok(t, "plan", "-i", inv).all(), "nothing to do")
+	says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 	w.wantPIDs(t, pids)
 	w.eventuallySays(t, "last backup: none yet", "status", "-i", inv)
 
 	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
-	away := w.others(w.leader(t, inv))[0]
+	away := w.Others(w.Leader(t, inv))[0]
 	for margin := 8 * time.Second; ; margin *= 3 {
 		due := time.Now().Add(margin).Truncate(time.Minute).Add(time.Minute)
 		inv = w.scheduleBackup(t, due)
@@ -40,9 +40,9 @@ func scheduledBackups(t *testing.T, w *world) {
 			break
 		}
 		must(t, away.Boot(t.Context()))
-		w.healthy(t, inv)
+		w.Healthy(t, inv)
 	}
-	for _, h := range w.others(away) {
+	for _, h := range w.Others(away) {
 		eventually(t, "a copy on "+h.Name, func() error {
 			_, err := h.Exec(t.Context(), "sh", "-c", "ls "+copiesDir+"/*.tar.gz")
 			return err
@@ -50,26 +50,21 @@ func scheduledBackups(t *testing.T, w *world) {
 		says(t, execIn(t, h, hostBinary+" backup list "+backupDir+" && stat -c '%U %a' "+backupDir+"/*"), "e2e", "zookeeper 600")
 	}
 	w.eventuallySays(t, backupDir+"/e2e-", "status", "-i", inv)
-	h := w.others(away)[0]
+	h := w.Others(away)[0]
 	file := testutil.TempFile(t, "copy.tar.gz", string(w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)")))
 	must(t, away.Boot(t.Context()))
-	w.healthy(t, inv)
-	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.ok(t, "backup", "list", "-i", inv).all())
-	says(t, w.ok(t, "backup", "verify", "-i", inv, listed).all(), "valid")
-	if w.flavour == testbed.Systemd || *both {
-		w.backupFindings(t, inv, h)
-	}
+	w.Healthy(t, inv)
+	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.OK(t, "backup", "list", "-i", inv).All())
+	says(t, w.OK(t, "backup", "verify", "-i", inv, listed).All(), "valid")
+	w.backupFindings(t, inv, h)
 
-	w.ok(t, "install", "-i", plain, "--yes", "--revert")
-	harness.ExecAll(t, w.hosts(), `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
+	w.OK(t, "install", "-i", plain, "--yes", "--revert")
+	harness.ExecAll(t, w.Servers, `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
 	execIn(t, h, "ls "+backupDir+"/*.tar.gz")
 
-	if w.flavour == testbed.Systemd && !*both {
-		return
-	}
 	w.bare(t)
-	w.ok(t, "restore", "-i", w.installed(t), "--yes", file)
-	k.check(t, plain, w.hosts())
+	w.OK(t, "restore", "-i", w.installed(t), "--yes", file)
+	k.check(t, plain, w.Servers)
 	w.bare(t) // the next scene gets ordinary zxids
 }
 
@@ -78,7 +73,7 @@ func (w *world) scheduleBackup(t *testing.T, due time.Time) string {
 	t.Helper()
 	const section = `backup: {dir: %s, schedule: "*:%02d", stagger: 1s, keep: 1, copy: 'cp "$ZKCTL_BACKUP_FILE" /srv/copies/new && mv /srv/copies/new "/srv/copies/$(basename "$ZKCTL_BACKUP_FILE")"'}`
 	inv := w.inventory(t, inventorySpec{extra: fmt.Sprintf(section, backupDir, due.Minute())})
-	saysNot(t, w.ok(t, "install", "-i", inv, "--yes", "--revert").all(), copiesDir)
+	saysNot(t, w.OK(t, "install", "-i", inv, "--yes", "--revert").All(), copiesDir)
 	return inv
 }
 
@@ -102,16 +97,16 @@ func (w *world) backupFindings(t *testing.T, inv string, h *testbed.Host) {
 	now(h, "chmod 0 "+copiesDir+`; "$0" server backup 2>&1 | grep 'backup.copy failed'`)
 	w.eventuallySays(t, h.Name+": backup-fails", "doctor", "-i", inv)
 	execIn(t, h, "chmod 755 "+copiesDir)
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		now(h, `"$0" server backup`)
 	}
 	if got := strings.TrimSpace(execIn(t, h, "stat -c %U "+backupDir+"/*")); got != "zookeeper" {
 		t.Errorf("root's run must leave one backup, which belongs to the server's account: %q", got)
 	}
-	saysNot(t, w.zkctl(t, "doctor", "-i", inv).all(), "backup-")
+	saysNot(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-")
 	for _, command := range []string{"doctor", "status"} {
 		eventually(t, "an overdue backup", func() error { // the host that was down may still make up for its run
-			harness.ExecAll(t, w.hosts(), `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
+			harness.ExecAll(t, w.Servers, `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
 			return w.prints(t, "backup-overdue", command, "-i", inv)
 		})
 	}
@@ -127,7 +122,7 @@ func (w *world) eventuallySays(t *testing.T, text string, args ...string) {
 // prints returns an error, after a second, unless a command prints a text.
 func (w *world) prints(t *testing.T, text string, args ...string) error {
 	t.Helper()
-	out := w.zkctl(t, args...).all()
+	out := w.Zkctl(t, args...).All()
 	if strings.Contains(out, text) {
 		return nil
 	}

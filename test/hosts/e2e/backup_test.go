@@ -14,42 +14,42 @@ import (
 // third one must not bring its data into the ensemble, and can join again.
 func backupAndRestore(t *testing.T, w *world) {
 	inv, dir := w.installed(t), t.TempDir()
-	k := w.keep(t, w.hosts())
-	away := w.others(w.leader(t, inv))[0]
+	k := w.keep(t, w.Servers)
+	away := w.Others(w.Leader(t, inv))[0]
 	must(t, away.Unplug(t.Context()))
-	w.ok(t, "backup", "-i", inv, "--to", dir)
-	must(t, w.tb.Heal(t.Context()))
-	w.healthy(t, inv)
-	r := w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1", "--quiet")
-	if r.all() != "" {
-		t.Errorf("not quiet: %s", r.all())
+	w.OK(t, "backup", "-i", inv, "--to", dir)
+	must(t, w.Heal(t.Context()))
+	w.Healthy(t, inv)
+	r := w.OK(t, "backup", "-i", inv, "--to", dir, "--keep", "1", "--quiet")
+	if r.All() != "" {
+		t.Errorf("not quiet: %s", r.All())
 	}
 	file := testutil.GlobOne(t, filepath.Join(dir, "*"))
-	says(t, w.ok(t, "backup", "verify", file).stdout, "valid")
+	says(t, w.OK(t, "backup", "verify", file).Stdout, "valid")
 
 	w.later(t)
-	says(t, w.exits(t, 1, "restore", "-i", inv, file).all(), "nothing was changed")
-	w.ok(t, "restore", "-i", inv, "--yes", file)
-	k.check(t, inv, w.hosts())
-	w.hasNot(t, w.hosts(), "/later")
+	says(t, w.Exits(t, 1, "restore", "-i", inv, file).All(), "nothing was changed")
+	w.OK(t, "restore", "-i", inv, "--yes", file)
+	k.check(t, inv, w.Servers)
+	w.hasNot(t, w.Servers, "/later")
 
 	w.later(t)
-	away = w.others(w.leader(t, inv))[1]
+	away = w.Others(w.Leader(t, inv))[1]
 	must(t, away.Unplug(t.Context()))
-	says(t, w.exits(t, 3, "restore", "-i", inv, "--yes", file).all(), "not restored: "+away.Name)
-	must(t, w.tb.Heal(t.Context()))
-	w.hasNot(t, w.others(away), "/later")
-	w.ok(t, "stop", "-i", inv, "--only", away.Name, "--yes")
+	says(t, w.Exits(t, 3, "restore", "-i", inv, "--yes", file).All(), "not restored: "+away.Name)
+	must(t, w.Heal(t.Context()))
+	w.hasNot(t, w.Others(away), "/later")
+	w.OK(t, "stop", "-i", inv, "--only", away.Name, "--yes")
 	execIn(t, away, hostBinary+" server rejoin --config /etc/zkctl/zoo.cfg --yes")
-	w.ok(t, "start", "-i", inv, "--only", away.Name)
-	k.check(t, inv, w.hosts())
-	w.hasNot(t, w.hosts(), "/later")
+	w.OK(t, "start", "-i", inv, "--only", away.Name)
+	k.check(t, inv, w.Servers)
+	w.hasNot(t, w.Servers, "/later")
 }
 
 // later creates a znode that the backup does not have.
 func (w *world) later(t *testing.T) {
 	t.Helper()
-	conn, _ := w.connect(t, w.hosts())
+	conn, _ := w.Connect(t, w.Servers)
 	defer conn.Close()
 	eventually(t, "create /later", func() error {
 		_, err := conn.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
@@ -61,7 +61,7 @@ func (w *world) later(t *testing.T) {
 func (w *world) hasNot(t *testing.T, hosts []*testbed.Host, path string) {
 	t.Helper()
 	for _, h := range hosts {
-		conn, _ := w.connect(t, []*testbed.Host{h})
+		conn, _ := w.Connect(t, []*testbed.Host{h})
 		eventually(t, "an answer of "+h.Name, func() error {
 			there, _, err := conn.Exists(path)
 			if there {

@@ -26,7 +26,7 @@ type kept struct {
 // keep creates znodes through some of the servers.
 func (w *world) keep(t *testing.T, hosts []*testbed.Host) *kept {
 	t.Helper()
-	conn, _ := w.connect(t, hosts)
+	conn, _ := w.Connect(t, hosts)
 	defer conn.Close()
 	k := &kept{w: w, root: "/kept", n: 50}
 	k.create(t, conn, k.root)
@@ -50,7 +50,7 @@ func (k *kept) create(t *testing.T, conn *zk.Conn, path string) {
 // check checks that the ensemble is healthy and every server has all znodes.
 func (k *kept) check(t *testing.T, inv string, hosts []*testbed.Host) {
 	t.Helper()
-	k.w.healthy(t, inv)
+	k.w.Healthy(t, inv)
 	for _, h := range hosts {
 		k.on(t, h)
 	}
@@ -59,7 +59,7 @@ func (k *kept) check(t *testing.T, inv string, hosts []*testbed.Host) {
 // on checks that one server has all znodes.
 func (k *kept) on(t *testing.T, h *testbed.Host) {
 	t.Helper()
-	conn, _ := k.w.connect(t, []*testbed.Host{h})
+	conn, _ := k.w.Connect(t, []*testbed.Host{h})
 	defer conn.Close()
 	have := 0
 	eventually(t, "an answer of "+h.Name, func() error {
@@ -88,16 +88,16 @@ func (w *world) inventoryOf(t *testing.T, spec inventorySpec, hosts []*testbed.H
 // are empty, and they are a majority.
 func growFromOne(t *testing.T, w *world) {
 	w.bare(t)
-	one, three := w.inventoryOf(t, inventorySpec{}, w.hosts()[:1]), w.inventory(t, inventorySpec{})
-	w.ok(t, "install", "-i", one, "--yes")
-	k := w.keep(t, w.hosts()[:1])
-	r := w.zkctl(t, "install", "-i", three, "--yes")
-	says(t, r.stdout, "h2 and h3", "start each server (it is empty: it copies the data from the ensemble before it votes)")
-	k.check(t, three, w.hosts())
-	if r.code != 0 {
-		t.Errorf("exit status %d\n%s", r.code, r.all())
+	one, three := w.inventoryOf(t, inventorySpec{}, w.Servers[:1]), w.inventory(t, inventorySpec{})
+	w.OK(t, "install", "-i", one, "--yes")
+	k := w.keep(t, w.Servers[:1])
+	r := w.Zkctl(t, "install", "-i", three, "--yes")
+	says(t, r.Stdout, "h2 and h3", "start each server (it is empty: it copies the data from the ensemble before it votes)")
+	k.check(t, three, w.Servers)
+	if r.Code != 0 {
+		t.Errorf("exit status %d\n%s", r.Code, r.All())
 	}
-	says(t, w.ok(t, "install", "-i", three, "--yes").stdout, "nothing to do")
+	says(t, w.OK(t, "install", "-i", three, "--yes").Stdout, "nothing to do")
 }
 
 // emptiedBesideOneBehind: two servers have the last writes. The disk of one is
@@ -106,51 +106,51 @@ func growFromOne(t *testing.T, w *world) {
 // boot of the host starts them.
 func emptiedBesideOneBehind(t *testing.T, w *world) {
 	inv := w.installed(t)
-	h1, h2 := w.hosts()[0], w.hosts()[1]
-	w.ok(t, "stop", "-i", inv, "--only", "h3", "--yes")
-	k := w.keep(t, w.hosts()[:2])
-	w.ok(t, "stop", "-i", inv, "--only", "h1", "--only", "h2", "--yes")
+	h1, h2 := w.Servers[0], w.Servers[1]
+	w.OK(t, "stop", "-i", inv, "--only", "h3", "--yes")
+	k := w.keep(t, w.Servers[:2])
+	w.OK(t, "stop", "-i", inv, "--only", "h1", "--only", "h2", "--yes")
 	execIn(t, h2, "rm -rf /var/lib/zkctl/*/version-2")
-	w.zkctl(t, "start", "-i", inv, "--only", "h3", "--timeout", "1s") // it runs, but cannot serve alone
+	w.Zkctl(t, "start", "-i", inv, "--only", "h3", "--timeout", "1s") // it runs, but cannot serve alone
 
-	r := w.exits(t, 1, "install", "-i", inv, "--only", "h2", "--yes", "--timeout", "20s")
-	says(t, r.stderr, "h2 is empty", "there is only h3", "start h1 first")
+	r := w.Exits(t, 1, "install", "-i", inv, "--only", "h2", "--yes", "--timeout", "20s")
+	says(t, r.Stderr, "h2 is empty", "there is only h3", "start h1 first")
 	// This is what happens when h2 boots.
 	execIn(t, h2, "/etc/init.d/zkctl-h2 start")
 	for range 20 { // an election takes less time
-		for _, s := range w.status(t, inv).Servers {
+		for _, s := range w.Status(t, inv).Servers {
 			if s.State == "serving" {
-				k.on(t, w.host(t, s.Name)) // if it serves, it must have all data
+				k.on(t, w.Named(t, s.Name)) // if it serves, it must have all data
 			}
 		}
 	}
 
-	w.ok(t, "start", "-i", inv, "--only", h1.Name) // as the error message advised
-	w.healthy(t, inv)                              // h2 copies the data
-	w.ok(t, "install", "-i", inv, "--yes")
-	k.check(t, inv, w.hosts())
+	w.OK(t, "start", "-i", inv, "--only", h1.Name) // as the error message advised
+	w.Healthy(t, inv)                              // h2 copies the data
+	w.OK(t, "install", "-i", inv, "--yes")
+	k.check(t, inv, w.Servers)
 }
 
 // moveData changes the base directory in the inventory, which moves all data.
 func moveData(t *testing.T, w *world) {
 	w.installed(t)
-	k := w.keep(t, w.hosts())
+	k := w.keep(t, w.Servers)
 	defer w.each(t, func(h *testbed.Host) error {
 		_, err := h.Exec(t.Context(), "sh", "-c", `for d in /proc/[0-9]*; do case $(readlink $d/exe) in /srv/zk/*) kill -9 ${d#/proc/} ;; esac; done; rm -rf /srv/zk; :`)
 		return err
 	})
 	inv := w.inventory(t, inventorySpec{extra: "paths: {baseDir: /srv/zk}"})
 	stop := w.downs(t)
-	r := w.ok(t, "install", "-i", inv, "--yes")
+	r := w.OK(t, "install", "-i", inv, "--yes")
 	for _, down := range stop() {
 		if strings.Contains(down, " ") {
 			t.Errorf("down at once: %s", down)
 		}
 	}
-	says(t, r.all(), "moving its snapshots from", "delete them when you no longer need them: rm -r")
-	k.check(t, inv, w.hosts())
-	says(t, w.ok(t, "install", "-i", inv, "--yes").stdout, "nothing to do")
-	w.ok(t, "uninstall", "-i", inv, "--delete-data", "--yes")
+	says(t, r.All(), "moving its snapshots from", "delete them when you no longer need them: rm -r")
+	k.check(t, inv, w.Servers)
+	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
+	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }
 
 // keepIDs removes a server from the inventory while it keeps running, and
@@ -158,7 +158,7 @@ func moveData(t *testing.T, w *world) {
 // the removed one.
 func keepIDs(t *testing.T, w *world) {
 	w.bare(t)
-	h := w.hosts()
+	h := w.Servers
 	write := func(without string) string {
 		text := "name: e2e\nssh: {user: root}\nconfig: {tickTime: 500, initLimit: 10, syncLimit: 10, admin.enableServer: false}\nhosts:\n"
 		for _, line := range []string{
@@ -172,18 +172,18 @@ func keepIDs(t *testing.T, w *world) {
 		return testutil.TempFile(t, "hosts.yaml", text)
 	}
 	all := write("")
-	w.ok(t, "install", "-i", all, "--yes")
+	w.OK(t, "install", "-i", all, "--yes")
 	removed := "zk1"
-	if *w.healthy(t, all).Leader == removed {
+	if w.Healthy(t, all).Leader == removed {
 		removed = "zk2"
 	}
 	k := w.keep(t, h)
 	inv := write(removed)
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 
-	w.ok(t, "stop", "-i", inv, "--only", "zk4", "--yes")
+	w.OK(t, "stop", "-i", inv, "--only", "zk4", "--yes")
 	execIn(t, h[2], "rm -rf /var/lib/zkctl/four/zkdata /var/lib/zkctl/four/zkdatalog")
-	w.ok(t, "install", "-i", inv, "--only", "zk4", "--yes")
+	w.OK(t, "install", "-i", inv, "--only", "zk4", "--yes")
 	if id := execIn(t, h[2], "cat /var/lib/zkctl/four/zkdata/myid"); id != "4" {
 		t.Errorf("zk4 has id %s", id)
 	}
@@ -194,8 +194,8 @@ func keepIDs(t *testing.T, w *world) {
 // this data with --take-over.
 func adopt(t *testing.T, w *world) {
 	w.bare(t)
-	h := w.hosts()[0]
-	exe, err := os.Open(w.bin)
+	h := w.Servers[0]
+	exe, err := os.Open(w.Program)
 	must(t, err)
 	defer exe.Close()
 	_, err = h.ExecInput(t.Context(), exe, "sh", "-c", `mkdir -p /opt/zookeeper/bin /opt/zookeeper/conf /data/zookeeper && cat >/opt/zookeeper/bin/zkctl && chmod 755 /opt/zookeeper/bin/zkctl`)
@@ -203,18 +203,18 @@ func adopt(t *testing.T, w *world) {
 	defer execIn(t, h, "rm -rf /opt/zookeeper /data/zookeeper")
 	execIn(t, h, `printf 'tickTime=500\ndataDir=/data/zookeeper\nclientPort=2181\n' >/opt/zookeeper/conf/zoo.cfg && echo 7 >/data/zookeeper/myid
 /opt/zookeeper/bin/zkctl server start --config /opt/zookeeper/conf/zoo.cfg`)
-	k := w.keep(t, w.hosts()[:1])
+	k := w.keep(t, w.Servers[:1])
 	execIn(t, h, "/opt/zookeeper/bin/zkctl server stop --config /opt/zookeeper/conf/zoo.cfg")
 
-	inv := w.inventoryOf(t, inventorySpec{}, w.hosts()[:1])
+	inv := w.inventoryOf(t, inventorySpec{}, w.Servers[:1])
 	for _, args := range [][]string{{"plan", "-i", inv}, {"install", "-i", inv, "--yes"}, {"install", "-i", inv, "--yes", "--take-over"}} {
-		r := w.exits(t, 1, args...)
-		says(t, r.all(), "/data/zookeeper holds ZooKeeper data of a stopped server", "id 7", "/opt/zookeeper/conf/zoo.cfg",
+		r := w.Exits(t, 1, args...)
+		says(t, r.All(), "/data/zookeeper holds ZooKeeper data of a stopped server", "id 7", "/opt/zookeeper/conf/zoo.cfg",
 			"id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}", "--take-over", "--ignore-data /data/zookeeper", "nothing was changed")
 	}
 	text := testutil.ReadFile(t, inv)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "{name: h1,", "{id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}, name: h1,", 1)), 0o600))
-	w.ok(t, "install", "-i", inv, "--yes", "--take-over")
-	k.check(t, inv, w.hosts()[:1])
-	w.ok(t, "uninstall", "-i", inv, "--delete-data", "--yes")
+	w.OK(t, "install", "-i", inv, "--yes", "--take-over")
+	k.check(t, inv, w.Servers[:1])
+	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }

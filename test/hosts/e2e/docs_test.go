@@ -61,31 +61,23 @@ func (w *world) typeSection(t *testing.T, page map[string][]example, heading str
 		t.Fatalf("no commands below %q", heading)
 	}
 	changes := []string{"inventory/local.yaml", "hosts.yaml", "zkctl install", "zkctl install --yes", "zkctl uninstall", "zkctl uninstall --yes"}
-	for i, h := range w.hosts() {
+	for i, h := range w.Servers {
 		changes = append(changes, "10.0.0."+strconv.Itoa(i+1), h.Addr.String())
 	}
 	for _, e := range page[heading] {
 		line := strings.NewReplacer(changes...).Replace(e.command)
-		cmd := w.tb.Controller().Command(t.Context(), "sh", "-c", line)
-		cmd.Dir, cmd.Env = w.dir, []string{"HOME=" + w.home, "PATH=" + w.dir + "/bin:" + os.Getenv("PATH")}
-		r := w.run(t, cmd, line)
-		if r.code != 0 {
-			t.Fatalf("%s failed:\n%s", line, r.all())
-		}
-		printed = r.stdout
+		printed = w.Expect(t, 0, strings.TrimPrefix(line, "bin/")).Stdout
 		wantOutput(t, e, printed)
 	}
 	delete(page, heading)
 	return printed
 }
 
-// newUser empties the hosts, and changes to a directory with nothing but the program.
+// newUser empties the hosts, and changes to an empty directory.
 func (w *world) newUser(t *testing.T) {
 	t.Helper()
 	w.bare(t)
-	w.dir = t.TempDir()
-	must(t, os.Mkdir(filepath.Join(w.dir, "bin"), 0o755))
-	must(t, os.Symlink(w.bin, filepath.Join(w.dir, "bin/zkctl")))
+	w.Dir = t.TempDir()
 }
 
 // documented runs every command of zkctl in the README and on the install page, and the first ones of other pages.
@@ -118,7 +110,7 @@ func documented(t *testing.T, w *world) {
 // documentedPlan compares the plan for a changed setting, with its numbers.
 func documentedPlan(t *testing.T, w *world) {
 	t.Helper()
-	inv := filepath.Join(w.dir, "hosts.yaml")
+	inv := filepath.Join(w.Dir, "hosts.yaml")
 	text := testutil.ReadFile(t, inv)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 100\n", 1)), 0o600))
 	page := examples(t, "docs/change.md")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -23,13 +22,12 @@ type diagnosis struct {
 
 // TestDoctor causes faults on an ensemble. Each time zkctl doctor finds the reason, and its commands remove it.
 func TestDoctor(t *testing.T) {
-	testutil.Long(t, "a long test")
 	t.Parallel()
 	w := boot(t, testbed.Systemd).scene(t)
 	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}})
-	w.ok(t, "install", "-i", inv, "--yes")
-	h := w.others(w.leader(t, inv))[0]
-	says(t, w.ok(t, "doctor", "-i", inv).stdout, "no findings, 3 servers")
+	w.OK(t, "install", "-i", inv, "--yes")
+	h := w.Others(w.Leader(t, inv))[0]
+	says(t, w.OK(t, "doctor", "-i", inv).Stdout, "no findings, 3 servers")
 	unit := "zkctl-" + h.Name
 	execIn(t, h, `for c in events logs "server status"; do env -i PATH="$PATH" "$1" $c || exit; done`, hostBinary) // as under sudo
 
@@ -47,7 +45,7 @@ until [ -e /run/taken ]; do sleep 0.1; done; systemctl start --no-block "$1"`, u
 	w.cure(t, inv, h, "port-in-use")
 
 	must(t, h.FillDisk(t.Context(), "/var/lib"))
-	conn, _ := w.connect(t, w.others(h))
+	conn, _ := w.Connect(t, w.Others(h))
 	eventually(t, h.Name+" to stop, because its disk is full", func() error {
 		for range 100 {
 			if _, err := conn.Create("/n-", nil, zk.FlagSequence, zk.WorldACL(zk.PermAll)); err != nil {
@@ -64,15 +62,15 @@ until [ -e /run/taken ]; do sleep 0.1; done; systemctl start --no-block "$1"`, u
 	says(t, found.Findings[0].Advice, "/.testbed-fill (")
 	must(t, h.FreeDisk(t.Context(), "/var/lib"))
 	w.follow(t, h, found.Findings[0].Commands)
-	w.healthy(t, inv)
-	says(t, w.ok(t, "doctor", "-i", inv).stdout, "no findings")
+	w.Healthy(t, inv)
+	says(t, w.OK(t, "doctor", "-i", inv).Stdout, "no findings")
 }
 
 // cure waits for the finding, runs its commands, and waits until the ensemble is healthy.
 func (w *world) cure(t *testing.T, inv string, h *testbed.Host, code string) {
 	t.Helper()
 	w.follow(t, h, w.diagnose(t, inv, h, code).Findings[0].Commands)
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 }
 
 // diagnose waits until the finding is the only one.
@@ -80,11 +78,11 @@ func (w *world) diagnose(t *testing.T, inv string, h *testbed.Host, code string)
 	t.Helper()
 	var d diagnosis
 	eventually(t, code, func() error {
-		r := w.zkctl(t, "doctor", "-i", inv, "-o", "json", "--timeout", "1s")
+		r := w.Zkctl(t, "doctor", "-i", inv, "-o", "json", "--timeout", "1s")
 		d = diagnosis{}
-		must(t, json.Unmarshal([]byte(r.stdout), &d))
-		if r.code != 3 || len(d.Findings) != 1 || d.Findings[0].Code != code || d.Findings[0].On != h.Name {
-			return fmt.Errorf("exit status %d: %+v", r.code, d.Findings)
+		must(t, json.Unmarshal([]byte(r.Stdout), &d))
+		if r.Code != 3 || len(d.Findings) != 1 || d.Findings[0].Code != code || d.Findings[0].On != h.Name {
+			return fmt.Errorf("exit status %d: %+v", r.Code, d.Findings)
 		}
 		return nil
 	})
@@ -100,7 +98,7 @@ func (w *world) follow(t *testing.T, h *testbed.Host, commands []string) {
 			if slices.Contains(args, "install") {
 				args = append(args, "--yes")
 			}
-			w.ok(t, args...)
+			w.OK(t, args...)
 			continue
 		}
 		there, ok := strings.CutPrefix(c, "ssh root@"+h.Addr.String()+" ")

@@ -24,19 +24,19 @@ type happened struct {
 func whatHappened(t *testing.T, w *world) {
 	inv := w.installed(t)
 	began := time.Now().UTC().Format(time.RFC3339)
-	old := w.leader(t, inv)
+	old := w.Leader(t, inv)
 	execIn(t, old, "kill -9 $1", serverPID(t, old))
 	leader := w.newLeader(t, inv, old)
 	find := func(what string, fits func(happened) bool) {
 		t.Helper()
 		eventually(t, what, func() error {
-			r := w.ok(t, "events", "-i", inv, "--since", began, "-o", "json")
+			r := w.OK(t, "events", "-i", inv, "--since", began, "-o", "json")
 			var list []happened
-			if err := json.Unmarshal([]byte(r.stdout), &list); err != nil {
+			if err := json.Unmarshal([]byte(r.Stdout), &list); err != nil {
 				return err
 			}
 			if !slices.ContainsFunc(list, fits) {
-				return errors.New(r.stdout)
+				return errors.New(r.Stdout)
 			}
 			return nil
 		})
@@ -44,18 +44,18 @@ func whatHappened(t *testing.T, w *world) {
 	find("the election after the kill", func(e happened) bool {
 		return e.Kind == "election" && e.FormerLeader == old.Name && e.Leader == leader.Name && strings.Contains(e.Cause, old.Name+", the leader, was killed")
 	})
-	w.healthy(t, inv)
-	w.ok(t, "restart", "-i", inv, "--yes")
+	w.Healthy(t, inv)
+	w.OK(t, "restart", "-i", inv, "--yes")
 	find("the command", func(e happened) bool {
-		return e.Kind == "command" && strings.HasPrefix(e.Command, "zkctl restart") && len(e.Servers) == len(w.hosts())
+		return e.Kind == "command" && strings.HasPrefix(e.Command, "zkctl restart") && len(e.Servers) == len(w.Servers)
 	})
 	find("the election during the restart", func(e happened) bool {
 		return e.Kind == "election" && e.FormerLeader == leader.Name && strings.Contains(e.Cause, "was stopped") && strings.Contains(e.Cause, "zkctl restart")
 	})
-	says(t, w.ok(t, "status", "-i", inv).stdout, "last election: ", leader.Name+", the leader, was stopped")
+	says(t, w.OK(t, "status", "-i", inv).Stdout, "last election: ", leader.Name+", the leader, was stopped")
 
 	// The journal has systemd's words about the killed process, which no server could log.
-	says(t, w.ok(t, "logs", "-i", inv, "--since", began, "--grep", "serving clients|code=killed").stdout, leader.Name+"  time=", "role=leading", "code=killed")
+	says(t, w.OK(t, "logs", "-i", inv, "--since", began, "--grep", "serving clients|code=killed").Stdout, leader.Name+"  time=", "role=leading", "code=killed")
 
 	// On the host itself, the server's own events need no argument.
 	says(t, execIn(t, old, ". /etc/profile.d/zkctl.sh; zkctl events && zkctl logs"), "the previous run was killed", "msg=started")

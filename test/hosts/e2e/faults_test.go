@@ -14,8 +14,8 @@ import (
 // killLeader kills the leader's process while a client writes.
 func killLeader(t *testing.T, w *world) {
 	inv := w.installed(t)
-	wr := w.startWriter(t)
-	old := w.leader(t, inv)
+	wr := w.StartWriter(t)
+	old := w.Leader(t, inv)
 	pid := serverPID(t, old)
 	execIn(t, old, "kill -9 $1", pid)
 	if w.flavour == testbed.Systemd {
@@ -29,11 +29,11 @@ func killLeader(t *testing.T, w *world) {
 		w.newLeader(t, inv, old)
 		t.Logf("another server led after %v, as status saw it", time.Since(began).Round(time.Millisecond))
 		wr.Progress(t)
-		says(t, w.exits(t, 3, "status", "-i", inv).stdout, old.Name, "unreachable")
-		w.ok(t, "start", "-i", inv)
+		says(t, w.Exits(t, 3, "status", "-i", inv).Stdout, old.Name, "unreachable")
+		w.OK(t, "start", "-i", inv)
 		w.comesBack(t, old, pid)
 	}
-	wr.check(t, inv)
+	w.verify(t, wr, inv)
 }
 
 // comesBack waits until a host's server runs as a process other than pid.
@@ -50,8 +50,8 @@ func (w *world) comesBack(t *testing.T, h *testbed.Host, pid string) {
 // isolate cuts a host off from the other hosts, but not from the controller.
 func (w *world) isolate(t *testing.T, h *testbed.Host) {
 	t.Helper()
-	for _, o := range w.others(h) {
-		must(t, w.tb.Cut(t.Context(), h.Name, o.Name))
+	for _, o := range w.Others(h) {
+		must(t, w.Cut(t.Context(), h.Name, o.Name))
 	}
 }
 
@@ -59,11 +59,11 @@ func (w *world) isolate(t *testing.T, h *testbed.Host) {
 // network.
 func cutFollower(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
-	wr := w.startWriter(t)
-	h := w.others(w.leader(t, inv))[0]
+	wr := w.StartWriter(t)
+	h := w.Others(w.Leader(t, inv))[0]
 	w.isolate(t, h)
 	eventually(t, h.Name+" to stop serving", func() error {
-		r := w.status(t, inv)
+		r := w.Status(t, inv)
 		for _, s := range r.Servers {
 			if s.Name == h.Name && s.State != "serving" && r.Verdict == "degraded" {
 				return nil
@@ -72,77 +72,77 @@ func cutFollower(t *testing.T, w *world) {
 		return fmt.Errorf("%+v", r)
 	})
 	wr.Progress(t)
-	must(t, w.tb.Heal(t.Context()))
-	w.healthy(t, inv)
-	wr.check(t, inv)
+	must(t, w.Heal(t.Context()))
+	w.Healthy(t, inv)
+	w.verify(t, wr, inv)
 }
 
 // cutLeader cuts the leader off: first in both directions, then only its
 // outgoing traffic, then only its incoming traffic.
 func cutLeader(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
-	wr := w.startWriter(t)
-	old := w.leader(t, inv)
+	wr := w.StartWriter(t)
+	old := w.Leader(t, inv)
 	w.isolate(t, old)
 	w.newLeader(t, inv, old)
 	wr.Progress(t)
-	must(t, w.tb.Heal(t.Context()))
-	w.healthy(t, inv)
+	must(t, w.Heal(t.Context()))
+	w.Healthy(t, inv)
 	wr.Progress(t)
 
 	for _, out := range []bool{true, false} {
-		old = w.leader(t, inv)
-		for _, o := range w.others(old) {
+		old = w.Leader(t, inv)
+		for _, o := range w.Others(old) {
 			from, to := old.Name, o.Name
 			if !out {
 				from, to = to, from
 			}
-			must(t, w.tb.CutOneWay(t.Context(), from, to))
+			must(t, w.CutOneWay(t.Context(), from, to))
 		}
 		began := time.Now()
 		w.newLeader(t, inv, old)
 		wr.Progress(t)
 		t.Logf("one way (out: %v): another leader and writes go on after %v", out, time.Since(began).Round(time.Millisecond))
-		must(t, w.tb.Heal(t.Context()))
-		w.healthy(t, inv)
+		must(t, w.Heal(t.Context()))
+		w.Healthy(t, inv)
 		wr.Progress(t)
 	}
-	wr.check(t, inv)
+	w.verify(t, wr, inv)
 }
 
 // powerCut cuts the power of the leader's host and boots it, then does the same
 // with all hosts.
 func powerCut(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
-	wr := w.startWriter(t)
-	h := w.leader(t, inv)
+	wr := w.StartWriter(t)
+	h := w.Leader(t, inv)
 	must(t, h.Kill(t.Context()))
 	w.newLeader(t, inv, h)
 	wr.Progress(t)
 	w.degraded(t, "status", inv)
 	must(t, h.Boot(t.Context()))
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	wr.Progress(t)
-	wr.check(t, inv)
-	wr.Conn.Close()
+	w.verify(t, wr, inv)
+	wr.Close()
 
 	w.each(t, func(h *testbed.Host) error { return h.Kill(t.Context()) })
-	w.exits(t, 4, "status", "-i", inv, "--timeout", "1s")
+	w.Exits(t, 4, "status", "-i", inv, "--timeout", "1s")
 	w.each(t, func(h *testbed.Host) error { return h.Boot(t.Context()) })
-	w.healthy(t, inv)
-	wr.check(t, inv) // all acknowledged writes are still there
-	says(t, w.ok(t, "install", "-i", inv, "--yes").stdout, "nothing to do")
+	w.Healthy(t, inv)
+	w.verify(t, wr, inv) // all acknowledged writes are still there
+	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
 }
 
 // rebootLeader reboots the leader's host cleanly.
 func rebootLeader(t *testing.T, w *world) {
 	inv := w.installed(t)
-	wr := w.startWriter(t)
-	old := w.leader(t, inv)
+	wr := w.StartWriter(t)
+	old := w.Leader(t, inv)
 	must(t, old.Reboot(t.Context()))
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	wr.Progress(t)
-	wr.check(t, inv)
+	w.verify(t, wr, inv)
 	// The server runs the same way as after install: same account, log and
 	// limits.
 	if w.flavour == testbed.Plain {
@@ -152,26 +152,26 @@ func rebootLeader(t *testing.T, w *world) {
 		t.Errorf("after the reboot the server runs as %q", got)
 	}
 	w.openFiles(t, old)
-	says(t, w.ok(t, "install", "-i", inv, "--yes").stdout, "nothing to do")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
 }
 
 // hungServer suspends a server's process, and systemd's watchdog replaces it.
 func hungServer(t *testing.T, w *world) {
 	inv := w.installed(t)
-	h := w.others(w.leader(t, inv))[0]
+	h := w.Others(w.Leader(t, inv))[0]
 	t.Logf("WatchdogSec and TimeoutStopSec are %s", execIn(t, h, `systemctl show -p WatchdogUSec -p TimeoutStopUSec --value zkctl-$1 | tr '\n' ' '`, h.Name))
 	// Repeat it with shorter timeouts.
 	execIn(t, h, `mkdir /etc/systemd/system/zkctl-$1.service.d && cd /etc/systemd/system/zkctl-$1.service.d &&
 printf '[Service]\nWatchdogSec=2s\nTimeoutStopSec=2s\nRestartSec=1s\n' >quick.conf && systemctl daemon-reload && systemctl restart zkctl-$1`, h.Name)
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	pid := serverPID(t, h)
 	execIn(t, h, "kill -STOP $1", pid)
 	began := time.Now()
 	w.comesBack(t, h, pid)
 	t.Logf("the watchdog had a hung server back after %v", time.Since(began).Round(time.Millisecond))
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	execIn(t, h, `rm -r /etc/systemd/system/zkctl-$1.service.d && systemctl daemon-reload`, h.Name)
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 }
 
 // downs records which servers are down at the same time, until stop is called.
@@ -190,7 +190,7 @@ func (w *world) downs(t *testing.T) (stop func() []string) {
 			}
 			var down []string
 			var last *testbed.Host
-			for _, h := range w.hosts() {
+			for _, h := range w.Servers {
 				if w.listens(t, h) {
 					continue
 				}
@@ -233,7 +233,7 @@ func (w *world) restarts(t *testing.T) (stop func() []string) {
 func (w *world) startTimes(t *testing.T) map[string]int64 {
 	t.Helper()
 	times := make(map[string]int64)
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		times[h.Name] = lastStart(t, h).UnixNano()
 	}
 	return times
@@ -241,7 +241,7 @@ func (w *world) startTimes(t *testing.T) map[string]int64 {
 
 // listens reports whether a server accepts client connections.
 func (w *world) listens(t *testing.T, h *testbed.Host) bool {
-	conn, err := w.tb.Controller().Dial(t.Context(), "tcp", h.Addr.String()+":2181")
+	conn, err := w.Controller().Dial(t.Context(), "tcp", h.Addr.String()+":2181")
 	if err != nil {
 		return false
 	}

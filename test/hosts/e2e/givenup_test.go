@@ -10,7 +10,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // colleague returns the desk with a copy of its inventory.
@@ -50,9 +49,6 @@ func TestGivenUpServersStop(t *testing.T) {
 		"not standalone": "  standaloneEnabled: false",
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "TLS and logins" {
-				sample.Omit(t)
-			}
 			d := deskWithLogins(t, 3, keys)
 			old := d.colleague()
 			d.recoverFirst(keys)
@@ -98,7 +94,6 @@ func TestRehearsalStopsNoServer(t *testing.T) {
 
 // Servers of an earlier release know no notices.
 func TestGivenUpServersOfEarlierRelease(t *testing.T) {
-	sample.Omit(t)
 	d := installedDesk(t, 3, "")
 	old, earlier := d.colleague(), ensemble.Released(t, "0a0c0bc3")
 	d.recoverFirst("")

@@ -8,34 +8,36 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestHealth has the cases in which an ensemble serves, and must not be taken for sound. test/hosts/faults has many more.
 func TestHealth(t *testing.T) {
-	testutil.Long(t, "the smoke test is TestPlain")
 	t.Parallel()
-	play(t, testbed.Systemd, append([]scene{
+	play(t, testbed.Systemd, []scene{
 		{name: "closed quorum ports", run: closedQuorumPorts},
 		{name: "started as root", run: startedAsRoot},
 		{name: "overdue purge", run: overduePurge},
 		{name: "no sudo", run: unexaminedHost},
 		{name: "removed host", run: removedHostBoots},
-	}, underBoth([]scene{{name: "own operations", run: ownOperations}})...))
+		{name: "own operations", run: ownOperations},
+	})
 }
 
 // finds waits until the first finding of doctor has a code, and returns its output as text.
 func (w *world) finds(t *testing.T, inv, code string) string {
 	t.Helper()
-	var r result
+	var r fixture.Result
 	eventually(t, code, func() error {
-		r = w.zkctl(t, "doctor", "-i", inv)
-		if first, _, _ := strings.Cut(r.stdout, "\n"); r.code != 3 || !strings.Contains(first, code+" (") {
-			return errors.New(r.all())
+		r = w.Zkctl(t, "doctor", "-i", inv)
+		if first, _, _ := strings.Cut(r.Stdout, "\n"); r.Code != 3 || !strings.Contains(first, code+" (") {
+			return errors.New(r.All())
 		}
 		return nil
 	})
-	return strings.Join(strings.Fields(r.stdout), " ")
+	return strings.Join(strings.Fields(r.Stdout), " ")
 }
 
 // survives waits until status has tried the links, and tolerates so many failures.
@@ -46,27 +48,27 @@ func (w *world) survives(t *testing.T, inv string, failures int) {
 			Failures int  `json:"tolerated_failures"`
 			Tried    bool `json:"links_tried"`
 		}
-		r := w.zkctl(t, "status", "-i", inv, "-o", "json")
-		if must(t, json.Unmarshal([]byte(r.stdout), &s)); !s.Tried || s.Failures != failures || (r.code == 0) != (failures > 0) {
-			return errors.New(r.all())
+		r := w.Zkctl(t, "status", "-i", inv, "-o", "json")
+		if must(t, json.Unmarshal([]byte(r.Stdout), &s)); !s.Tried || s.Failures != failures || (r.Code == 0) != (failures > 0) {
+			return errors.New(r.All())
 		}
 		return nil
 	})
-	says(t, w.ok(t, "4lw", "-i", inv, "mntr").stdout, fmt.Sprintf("zk_tolerated_failures\t%d\n", failures))
+	says(t, w.OK(t, "4lw", "-i", inv, "mntr").Stdout, fmt.Sprintf("zk_tolerated_failures\t%d\n", failures))
 }
 
 func closedQuorumPorts(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	w.survives(t, inv, 1)
-	leader, pids := w.leader(t, inv), w.pids(t)
-	followers := w.others(leader)
+	leader, pids := w.Leader(t, inv), w.pids(t)
+	followers := w.Others(leader)
 	for _, h := range followers {
 		execIn(t, h, "ip rule add ipproto tcp sport 2888 blackhole")
 		defer execIn(t, h, "ip rule del ipproto tcp sport 2888 blackhole || :")
 	}
 	says(t, w.finds(t, inv, "quorum-port-closed"), "(error)", "port 2888 of "+followers[0].Name)
-	says(t, w.exits(t, 1, "restart", "-i", inv, "--yes").all(), "restart "+leader.Name+": refused", "port 2888")
-	says(t, w.exits(t, 1, "leader", "move", followers[0].Name, "-i", inv, "--yes").all(), "could not serve afterwards")
+	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes").All(), "restart "+leader.Name+": refused", "port 2888")
+	says(t, w.Exits(t, 1, "leader", "move", followers[0].Name, "-i", inv, "--yes").All(), "could not serve afterwards")
 	w.wantPIDs(t, pids)
 	w.survives(t, inv, 0)
 	for _, h := range followers {
@@ -77,28 +79,28 @@ func closedQuorumPorts(t *testing.T, w *world) {
 
 func startedAsRoot(t *testing.T, w *world) {
 	inv := w.installed(t)
-	h := w.others(w.leader(t, inv))[0]
+	h := w.Others(w.Leader(t, inv))[0]
 	execIn(t, h, `systemctl stop "$1"; "$2" server start --config /etc/zkctl/zoo.cfg`, "zkctl-"+h.Name, hostBinary)
-	w.ok(t, "znode", "create", "--servers", h.Addr.String(), "/by-root")
+	w.OK(t, "znode", "create", "--servers", h.Addr.String(), "/by-root")
 	execIn(t, h, `"$2" server stop --config /etc/zkctl/zoo.cfg; systemctl start --no-block "$1"`, "zkctl-"+h.Name, hostBinary)
 	says(t, w.finds(t, inv, "cannot-start"), "belongs to root", "zkctl install")
 	w.installed(t)
-	w.ok(t, "doctor", "-i", inv)
+	w.OK(t, "doctor", "-i", inv)
 }
 
 // The timer is there, and the purge has not run since it was installed three days ago.
 func overduePurge(t *testing.T, w *world) {
-	inv, h := w.installed(t), w.hosts()[0]
+	inv, h := w.installed(t), w.Servers[0]
 	execIn(t, h, `touch -d '3 days ago' /etc/systemd/system/"$1"-purge.timer
 printf '{"time":"%s","kind":"purge","text":"removed 2 old files"}\n' "$(date -u -d '3 days ago' +%FT%TZ)" >"$2/zkctl.events"`, "zkctl-"+h.Name, dataDir)
 	says(t, w.finds(t, inv, "purge-not-running"), "overdue", "It last ran on ", "3d00h ago")
-	w.ok(t, "purge", "-i", inv)
-	w.ok(t, "doctor", "-i", inv)
+	w.OK(t, "purge", "-i", inv)
+	w.OK(t, "doctor", "-i", inv)
 }
 
 func unexaminedHost(t *testing.T, w *world) {
 	w.installed(t)
-	inv, h := w.inventory(t, inventorySpec{ssh: "user: ops"}), w.hosts()[1]
+	inv, h := w.inventory(t, inventorySpec{ssh: "user: ops"}), w.Servers[1]
 	execIn(t, h, "echo 'ops ALL=(ALL) PASSWD: ALL' >/etc/sudoers.d/zz")
 	defer execIn(t, h, "rm /etc/sudoers.d/zz")
 	says(t, w.finds(t, inv, "host-not-examined"), h.Name+": host-not-examined", "sudo")
@@ -106,9 +108,9 @@ func unexaminedHost(t *testing.T, w *world) {
 
 func removedHostBoots(t *testing.T, w *world) {
 	inv := w.installed(t)
-	h := w.others(w.leader(t, inv))[0]
+	h := w.Others(w.Leader(t, inv))[0]
 	must(t, h.Kill(t.Context()))
-	w.ok(t, "remove", h.Name, "-i", inv, "--yes")
+	w.OK(t, "remove", h.Name, "-i", inv, "--yes")
 	must(t, h.Boot(t.Context()))
 	defer w.bare(t)
 	says(t, w.finds(t, inv, "server-unlisted"), " at "+h.Addr.String()+" is no member")
@@ -117,7 +119,7 @@ func removedHostBoots(t *testing.T, w *world) {
 // A sound ensemble has no finding after any of zkctl's own operations, however many follow each other.
 func ownOperations(t *testing.T, w *world) {
 	inv, dir := w.installed(t), t.TempDir()
-	next := testutil.WriteFile(t, dir+"/next", string(testutil.ReadFile(t, binary(t)))+"another build", 0o755)
+	next := testutil.WriteFile(t, dir+"/next", string(testutil.ReadFile(t, ensemble.Binary(t)))+"another build", 0o755)
 	operations := []string{"leader move --yes", "stop --yes;start", "upgrade --yes --binary " + next, "rollback --yes", "install --yes", "purge", "backup --to " + dir,
 		"tls enable --yes", "tls rotate --yes", "tls disable --yes", "rename h1 first --yes", "restart --at-once --yes"}
 	for range 10 {
@@ -125,12 +127,12 @@ func ownOperations(t *testing.T, w *world) {
 	}
 	for _, operation := range operations {
 		for command := range strings.SplitSeq(operation, ";") {
-			w.ok(t, append(strings.Fields(command), "-i", inv)...)
+			w.OK(t, append(strings.Fields(command), "-i", inv)...)
 		}
-		if r := w.zkctl(t, "doctor", "-i", inv); r.code != 0 {
-			t.Errorf("after %s:\n%s", operation, r.all())
+		if r := w.Zkctl(t, "doctor", "-i", inv); r.Code != 0 {
+			t.Errorf("after %s:\n%s", operation, r.All())
 		}
 	}
-	saysNot(t, w.ok(t, "events", "-i", inv).stdout, "crashed")
+	saysNot(t, w.OK(t, "events", "-i", inv).Stdout, "crashed")
 	w.bare(t)
 }

@@ -14,32 +14,32 @@ func changeHosts(t *testing.T, w *world) {
 	inv := w.installed(t)
 	before := testutil.ReadFile(t, inv)
 	restore := func() { must(t, os.WriteFile(inv, before, 0o600)) }
-	leader := w.leader(t, inv)
-	wr := w.startWriter(t)
+	leader := w.Leader(t, inv)
+	wr := w.StartWriter(t)
 
-	r := w.ok(t, "remove", leader.Name, "-i", inv, "--dry-run")
-	says(t, r.stdout, "stop server "+leader.Name, "-  - {name: "+leader.Name, "note: "+leader.Name+" leads")
-	w.ok(t, "remove", leader.Name, "-i", inv, "--yes")
+	r := w.OK(t, "remove", leader.Name, "-i", inv, "--dry-run")
+	says(t, r.Stdout, "stop server "+leader.Name, "-  - {name: "+leader.Name, "note: "+leader.Name+" leads")
+	w.OK(t, "remove", leader.Name, "-i", inv, "--yes")
 	text := testutil.ReadFile(t, inv)
 	if strings.Contains(string(text), leader.Name) || w.has(t, leader.Name, "[ -e /etc/zkctl/zoo.cfg ]") || !w.has(t, leader.Name, "[ -e "+dataDir+"/version-2 ]") {
 		t.Errorf("%s was not removed, or its data is gone; the inventory is\n%s", leader.Name, text)
 	}
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	wr.Progress(t)
 
 	restore()
-	w.ok(t, "install", "-i", inv, "--yes", "--revert")
-	w.healthy(t, inv)
+	w.OK(t, "install", "-i", inv, "--yes", "--revert")
+	w.Healthy(t, inv)
 
-	w.ok(t, "rename", leader.Name, "other", "-i", inv, "--yes")
-	says(t, w.ok(t, "plan", "-i", inv).stdout, "nothing to do")
+	w.OK(t, "rename", leader.Name, "other", "-i", inv, "--yes")
+	says(t, w.OK(t, "plan", "-i", inv).Stdout, "nothing to do")
 	for _, gone := range []string{leader.Name, "other"} {
 		if w.has(t, leader.Name, "ls /etc/init.d /etc/cron.d /etc/systemd/system 2>/dev/null | grep 'zkctl-"+gone+"'") == (gone == leader.Name) {
 			t.Errorf("after the change to other, a service has the wrong name: %s", gone)
 		}
 	}
 	restore()
-	says(t, w.ok(t, "install", "-i", inv, "--yes", "--revert").stdout, "its name was other")
-	w.healthy(t, inv)
-	wr.check(t, inv)
+	says(t, w.OK(t, "install", "-i", inv, "--yes", "--revert").Stdout, "its name was other")
+	w.Healthy(t, inv)
+	w.verify(t, wr, inv)
 }

@@ -19,8 +19,8 @@ func (w *world) stayers(t *testing.T) (lost func() int32) {
 	t.Helper()
 	var n atomic.Int32
 	var conns []*zk.Conn
-	for _, h := range w.hosts() {
-		conn, events := w.connect(t, []*testbed.Host{h})
+	for _, h := range w.Servers {
+		conn, events := w.Connect(t, []*testbed.Host{h})
 		conns = append(conns, conn)
 		go func() {
 			had := false
@@ -46,20 +46,20 @@ func (w *world) stayers(t *testing.T) (lost func() int32) {
 func keepConnections(t *testing.T, w *world) {
 	patient := []string{"minSessionTimeout: 30000", "maxSessionTimeout: 30000"} // a busy machine may take seconds to start a program
 	inv := w.installedWith(t, inventorySpec{config: patient})
-	processes := func() []string { return lists.Map(w.hosts(), func(h *testbed.Host) string { return serverPID(t, h) }) }
+	processes := func() []string { return lists.Map(w.Servers, func(h *testbed.Host) string { return serverPID(t, h) }) }
 	lost, pids := w.stayers(t), processes()
-	says(t, w.ok(t, "restart", "-i", inv, "--yes").stdout, "clients will stay connected")
+	says(t, w.OK(t, "restart", "-i", inv, "--yes").Stdout, "clients will stay connected")
 	patient = append(patient, "snapCount: 5000")
 	inv = w.installedWith(t, inventorySpec{config: patient})
 	if lost() != 0 || !slices.Equal(processes(), pids) {
 		t.Error("a restart or a setting has closed connections")
 	}
-	says(t, w.ok(t, "install", "-i", inv).stdout, "nothing to do")
-	says(t, w.ok(t, "events", "-i", inv).stdout, "connected through the restart", "restart in place")
-	says(t, w.ok(t, "restart", "-i", inv, "--dry-run", "--reboot").stdout, "will have to reconnect, possibly more than once: the host reboots")
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
+	says(t, w.OK(t, "events", "-i", inv).Stdout, "connected through the restart", "restart in place")
+	says(t, w.OK(t, "restart", "-i", inv, "--dry-run", "--reboot").Stdout, "will have to reconnect, possibly more than once: the host reboots")
 
-	h := w.others(w.leader(t, inv))[0]
-	says(t, w.ok(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--close-connections").stdout, "--close-connections asks for that")
+	h := w.Others(w.Leader(t, inv))[0]
+	says(t, w.OK(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--close-connections").Stdout, "--close-connections asks for that")
 	if lost() == 0 || slices.Equal(processes(), pids) {
 		t.Error("--close-connections has kept the process or its connections")
 	}
@@ -69,9 +69,9 @@ func keepConnections(t *testing.T, w *world) {
 
 	// The server refuses this in place, and then fails with it.
 	taken := append(patient, "metricsProvider.className: org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider", "metricsProvider.httpHost: 192.0.2.1")
-	says(t, w.exits(t, 1, "install", "-i", w.inventory(t, inventorySpec{config: taken}), "--yes").all(), "its clients must reconnect", "its former files were put back")
-	w.healthy(t, inv)
-	w.ok(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes", "--revert")
+	says(t, w.Exits(t, 1, "install", "-i", w.inventory(t, inventorySpec{config: taken}), "--yes").All(), "its clients must reconnect", "its former files were put back")
+	w.Healthy(t, inv)
+	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes", "--revert")
 }
 
 // appliesDropIn checks that a restart gives a server a drop-in, and that the next one is in place again.
@@ -82,12 +82,12 @@ func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 	execIn(t, h, fmt.Sprintf(`mkdir %s && printf '[Service]\nEnvironment=MARK=1\n' >%[1]s/mark.conf && systemctl daemon-reload`, dir))
 	defer execIn(t, h, "rm -r "+dir+" && systemctl daemon-reload && systemctl restart "+unit)
 	restart := []string{"restart", "-i", inv, "--yes", "--only", h.Name}
-	says(t, w.ok(t, restart...).stdout, "the unit has changed")
+	says(t, w.OK(t, restart...).Stdout, "the unit has changed")
 	pid := serverPID(t, h)
-	saysNot(t, w.ok(t, restart...).all(), "reconnect,", "must reconnect")
+	saysNot(t, w.OK(t, restart...).All(), "reconnect,", "must reconnect")
 	says(t, execIn(t, h, "tr '\\0' '\\n' </proc/"+pid+"/environ; systemctl show -p MainPID -p SubState "+unit), "MARK=1", "MainPID="+pid, "SubState=running")
 
 	execIn(t, h, fmt.Sprintf(`echo Environment=%s=load >>%s/mark.conf && systemctl daemon-reload && systemctl restart %s`, tuning.KillVariable, dir, unit))
-	w.healthy(t, inv)
-	says(t, w.ok(t, restart...).all(), "it is stopped and started", "has ended")
+	w.Healthy(t, inv)
+	says(t, w.OK(t, restart...).All(), "it is stopped and started", "has ended")
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -22,18 +23,18 @@ import (
 func installFromNothing(t *testing.T, w *world) {
 	w.bare(t)
 	inv := w.inventory(t, inventorySpec{})
-	r := w.ok(t, "install", "-i", inv, "--yes")
-	says(t, r.stdout, "h1", "h2", "h3", "leader", "follower", "serving", "create /etc/zkctl/zoo.cfg")
-	table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]
+	r := w.OK(t, "install", "-i", inv, "--yes")
+	says(t, r.Stdout, "h1", "h2", "h3", "leader", "follower", "serving", "create /etc/zkctl/zoo.cfg")
+	table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]
 	if strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 || strings.Count(table, "follower") != 2 {
 		t.Errorf("it does not end with the status of a leader and two followers:\n%s", table)
 	}
-	t.Logf("installing on three bare hosts took %v", r.took.Round(time.Millisecond))
-	w.healthy(t, inv)
-	for i, h := range w.hosts() {
+	t.Logf("installing on three bare hosts took %v", r.Took.Round(time.Millisecond))
+	w.Healthy(t, inv)
+	for i, h := range w.Servers {
 		cfg := execIn(t, h, "cat /etc/zkctl/zoo.cfg")
 		says(t, cfg, "tickTime=500", "initLimit=10", "syncLimit=10", "dataDir="+dataDir, "dataLogDir=/var/lib/zkctl/zkdatalog")
-		for j, o := range w.hosts() {
+		for j, o := range w.Servers {
 			says(t, cfg, fmt.Sprintf("server.%d=%s:2888:3888", j+1, o.Addr))
 		}
 		if got := execIn(t, h, "cat "+dataDir+"/myid"); got != fmt.Sprint(i+1) {
@@ -53,19 +54,19 @@ func installFromNothing(t *testing.T, w *world) {
 // The binary is not sent again.
 func installWithBinary(t *testing.T, w *world) {
 	w.bare(t)
-	exe := testutil.ReadFile(t, binary(t))
+	exe := testutil.ReadFile(t, ensemble.Binary(t))
 	w.each(t, func(h *testbed.Host) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := h.ExecInput(ctx, bytes.NewReader(exe), "/bin/sh", "-c", "cat >/usr/local/bin/zkctl && chmod 755 /usr/local/bin/zkctl")
 		return err
 	})
-	r := w.ok(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes")
-	saysNot(t, r.all(), "install /usr/local/bin/zkctl ", "replace /usr/local/bin/zkctl ", "upload zkctl")
-	if !strings.Contains(r.stdout, "leader") {
-		t.Errorf("it does not end with the status table:\n%s", r.stdout)
+	r := w.OK(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes")
+	saysNot(t, r.All(), "install /usr/local/bin/zkctl ", "replace /usr/local/bin/zkctl ", "upload zkctl")
+	if !strings.Contains(r.Stdout, "leader") {
+		t.Errorf("it does not end with the status table:\n%s", r.Stdout)
 	}
-	t.Logf("installing on three hosts that have the binary took %v, election included", r.took.Round(time.Millisecond))
+	t.Logf("installing on three hosts that have the binary took %v, election included", r.Took.Round(time.Millisecond))
 }
 
 // openFiles checks that the server may open as many files as the inventory
@@ -96,7 +97,7 @@ func (w *world) keptAtBoot(t *testing.T, h *testbed.Host) {
 // and contains no secret. It returns the log.
 func (w *world) runLog(t *testing.T, verb string) string {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(w.home, ".zkctl/log/*-"+verb+".log"), 0)
+	files := testutil.Glob(t, filepath.Join(w.Home, ".zkctl/log/*-"+verb+".log"), 0)
 	if len(files) == 0 {
 		t.Fatal("the run left no log")
 	}
@@ -113,12 +114,12 @@ func (w *world) runLog(t *testing.T, verb string) string {
 // figures logs memory use, election messages and the time of a second install.
 func (w *world) figures(t *testing.T, inv string) {
 	t.Helper()
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		t.Logf("%s: idle server: %s", h.Name, execIn(t, h, `grep VmRSS /proc/$(cat $1)/status`, pidFile))
 		t.Logf("%s: %s", h.Name, execIn(t, h, `grep -hioE '(leading|following|election|took).*' /var/log/zkctl/zookeeper.log | tail -n 3`))
 	}
-	r := w.ok(t, "install", "-i", inv)
-	t.Logf("installing again with nothing to do took %v", r.took.Round(time.Millisecond))
+	r := w.OK(t, "install", "-i", inv)
+	t.Logf("installing again with nothing to do took %v", r.Took.Round(time.Millisecond))
 }
 
 // fingerprint lists every file on a host that zkctl might touch, with its
@@ -131,7 +132,7 @@ func fingerprint(t *testing.T, h *testbed.Host) string {
 func (w *world) fingerprints(t *testing.T) string {
 	t.Helper()
 	var all []string
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		all = append(all, h.Name, fingerprint(t, h))
 	}
 	return strings.Join(append(all, w.pids(t)), "\n")
@@ -161,7 +162,7 @@ func sameHosts(t *testing.T, what, before, after string) {
 func installAgain(t *testing.T, w *world) {
 	inv := w.installed(t)
 	eventually(t, "the end of earlier scenes' sessions", func() error { // their expiry is written to the log
-		if counts := execIn(t, w.hosts()[0], hostBinary+" 4lw mntr | grep zk_global_sessions | sort -u"); counts != "zk_global_sessions\t0" {
+		if counts := execIn(t, w.Servers[0], hostBinary+" 4lw mntr | grep zk_global_sessions | sort -u"); counts != "zk_global_sessions\t0" {
 			return errors.New(counts)
 		}
 		return nil
@@ -170,27 +171,27 @@ func installAgain(t *testing.T, w *world) {
 	for _, args := range [][]string{
 		{"install", "-i", inv, "--yes"}, {"install", "-i", inv}, {"plan", "-i", inv}, {"install", "-i", inv, "--dry-run"},
 	} {
-		r := w.ok(t, args...)
-		says(t, r.stdout, "nothing to do")
+		r := w.OK(t, args...)
+		says(t, r.Stdout, "nothing to do")
 		sameHosts(t, strings.Join(args, " "), before, w.fingerprints(t))
 	}
-	r := w.ok(t, "install", "-i", inv, "-o", "json")
+	r := w.OK(t, "install", "-i", inv, "-o", "json")
 	var answer struct {
 		Changed bool
 		Plan    struct{ Hosts []struct{ Changes []any } }
 	}
-	if err := json.Unmarshal([]byte(r.stdout), &answer); err != nil || answer.Changed || len(answer.Plan.Hosts) != 3 {
+	if err := json.Unmarshal([]byte(r.Stdout), &answer); err != nil || answer.Changed || len(answer.Plan.Hosts) != 3 {
 		t.Errorf("-o json: %v, %+v", err, answer)
 	}
 	changed := w.inventory(t, inventorySpec{config: []string{"snapCount: 5000"}})
 	for _, args := range [][]string{{"plan", "-i", changed}, {"install", "-i", changed, "--yes", "--dry-run"}} {
-		r := w.ok(t, args...)
-		says(t, r.stdout, "+snapCount=5000", "zoo.cfg", "restart")
-		saysNot(t, r.stdout, "nothing to do")
+		r := w.OK(t, args...)
+		says(t, r.Stdout, "+snapCount=5000", "zoo.cfg", "restart")
+		saysNot(t, r.Stdout, "nothing to do")
 		sameHosts(t, strings.Join(args, " "), before, w.fingerprints(t))
 	}
-	r = w.exits(t, 1, "install", "-i", changed) // there is no terminal for the question
-	says(t, r.stderr, "nothing was changed", "--yes")
+	r = w.Exits(t, 1, "install", "-i", changed) // there is no terminal for the question
+	says(t, r.Stderr, "nothing was changed", "--yes")
 	sameHosts(t, "install without --yes", before, w.fingerprints(t))
 }
 
@@ -199,20 +200,20 @@ func uninstall(t *testing.T, w *world) {
 	w.bare(t)
 	before := make(map[string]string)
 	const list = `find /etc /usr/local /var/lib /var/log /opt /root /run -xdev \( -path /run/systemd -o -path /run/user -o -path /var/lib/systemd/coredump \) -prune -o -print | sort`
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		before[h.Name] = execIn(t, h, list)
 	}
 	inv := w.installed(t)
-	wr := w.startWriter(t)
-	wr.check(t, inv)
-	wr.Conn.Close()
+	wr := w.StartWriter(t)
+	w.verify(t, wr, inv)
+	wr.Close()
 	ids := w.ids(t)
 
-	r := w.exits(t, 1, "uninstall", "-i", inv)
-	says(t, r.stderr, "nothing was changed")
-	w.healthy(t, inv)
-	w.ok(t, "uninstall", "-i", inv, "--yes")
-	for _, h := range w.hosts() {
+	r := w.Exits(t, 1, "uninstall", "-i", inv)
+	says(t, r.Stderr, "nothing was changed")
+	w.Healthy(t, inv)
+	w.OK(t, "uninstall", "-i", inv, "--yes")
+	for _, h := range w.Servers {
 		if pid := serverPID(t, h); pid != "" {
 			t.Errorf("%s: the server runs on as process %s", h.Name, pid)
 		}
@@ -222,22 +223,22 @@ func uninstall(t *testing.T, w *world) {
 		}
 		says(t, execIn(t, h, `cd /var/log/zkctl && stat -c '%U %a' changes.log && tail -n 2 changes.log`), "zookeeper 640", `"change":"remove /usr/local/bin/zkctl"`, `"result":"end"`)
 	}
-	says(t, w.ok(t, "uninstall", "-i", inv, "--yes").stdout, "nothing to do")
+	says(t, w.OK(t, "uninstall", "-i", inv, "--yes").Stdout, "nothing to do")
 
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 	if again := w.ids(t); again != ids {
 		t.Errorf("ids %s before and %s after", ids, again)
 	}
-	for _, h := range w.hosts() {
-		conn, _ := w.connect(t, []*testbed.Host{h})
+	for _, h := range w.Servers {
+		conn, _ := w.Connect(t, []*testbed.Host{h})
 		if have := hostclient.Children(t, conn, wr.Root); len(have) < len(wr.Acked()) {
 			t.Errorf("%s: %d of %d znodes are there again", h.Name, len(have), len(wr.Acked()))
 		}
 		conn.Close()
 	}
 
-	w.ok(t, "uninstall", "-i", inv, "--delete-data", "--yes")
-	for _, h := range w.hosts() {
+	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
+	for _, h := range w.Servers {
 		for _, path := range strings.Split(execIn(t, h, list), "\n") {
 			if !strings.Contains(before[h.Name]+"\n", path+"\n") && strings.Contains(path, "zk") && path != "/var/log/zkctl" && path != "/var/log/zkctl/changes.log" {
 				t.Errorf("%s: left: %s", h.Name, path)
@@ -249,7 +250,7 @@ func uninstall(t *testing.T, w *world) {
 func (w *world) ids(t *testing.T) string {
 	t.Helper()
 	var ids []string
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		ids = append(ids, execIn(t, h, "cat "+dataDir+"/myid"))
 	}
 	return strings.Join(ids, " ")

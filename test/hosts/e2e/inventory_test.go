@@ -36,7 +36,7 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 `, ports[0], ports[1], ports[2]), 0o600))
 	must(t, os.WriteFile(more, []byte("service:\n  user: ${ACCOUNT}\n"), 0o600))
 	const missing = "hosts.yaml:6:26: environment variable STORE_PASSWORD is not set"
-	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").stderr, missing)
+	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").Stderr, missing)
 	if left := listing(t, d.home); left != "" {
 		t.Fatalf("the installation has begun: %s", left)
 	}
@@ -49,25 +49,25 @@ hosts: [{name: zk1, address: 127.0.0.1}]
 		"status", "leader", "4lw ruok", "znode create /a", "logs", "history", "purge --dry-run", "backup --to .",
 		"stop --yes", "start", "restart --yes",
 	} {
-		saysNot(t, d.exits(t, 0, strings.Fields(command)...).all(), "STORE_PASSWORD", "outdated")
+		saysNot(t, d.exits(t, 0, strings.Fields(command)...).All(), "STORE_PASSWORD", "outdated")
 	}
 	shell := *d
 	shell.bin = "/bin/sh" // the exit status of doctor depends on this machine
-	found := shell.exits(t, 0, "-c", `"$0" doctor -o json || :`, d.bin).all()
+	found := shell.exits(t, 0, "-c", `"$0" doctor -o json || :`, d.bin).All()
 	says(t, found, `"findings"`)
 	saysNot(t, found, "STORE_PASSWORD", "keyStore", "outdated")
 	for _, command := range []string{"plan", "upgrade --yes", "inventory check"} {
-		says(t, d.exits(t, 1, strings.Fields(command)...).stderr, missing)
+		says(t, d.exits(t, 1, strings.Fields(command)...).Stderr, missing)
 	}
 
 	d.exits(t, 0, "status", "-i", inv, "-i", more)
 	for _, command := range []string{"logs", "start"} {
 		r := d.exits(t, 1, command, "-i", inv, "-i", more)
-		says(t, r.stderr, "ACCOUNT is not set")
-		saysNot(t, r.stderr, "STORE_PASSWORD")
+		says(t, r.Stderr, "ACCOUNT is not set")
+		saysNot(t, r.Stderr, "STORE_PASSWORD")
 	}
 	d.env = []string{"STORE_PASSWORD=hush"}
-	says(t, d.exits(t, 0, "plan", "-i", inv).stdout, "nothing to do")
+	says(t, d.exits(t, 0, "plan", "-i", inv).Stdout, "nothing to do")
 	d.env = nil
 }
 
@@ -85,22 +85,22 @@ func TestInitSecure(t *testing.T) {
 	d.env = []string{"ZKCTL_INVENTORY=hosts.yaml:here.yaml"}
 	d.uninstallAtEnd(t)
 	d.exits(t, 0, "install", "--yes")
-	says(t, d.exits(t, 0, "plan").stdout, "nothing to do")
+	says(t, d.exits(t, 0, "plan").Stdout, "nothing to do")
 	d.exits(t, 0, "doctor", "--security")
-	says(t, d.exits(t, 0, "znode", "whoami").stdout, "sasl: admin")
+	says(t, d.exits(t, 0, "znode", "whoami").Stdout, "sasl: admin")
 	d.exits(t, 0, "ping", "--count", "1")
 	d.exits(t, 0, "znode", "create", "/app/a", "--acl", "inherit", "-i", "hosts.yaml", "-i", "here.yaml", "-i", "app.yaml")
 	d.exits(t, 6, "znode", "create", "/b", "-i", "hosts.yaml", "-i", "here.yaml", "-i", "app.yaml")
-	says(t, d.exits(t, 0, "znode", "getAcl", "/app/a").stdout, "'sasl,'app")
+	says(t, d.exits(t, 0, "znode", "getAcl", "/app/a").Stdout, "'sasl,'app")
 	d.exits(t, 6, "znode", "ls", "/", "--servers", fmt.Sprintf("127.0.0.1:%d", ports[0]), "--tls-ca", "hosts-tls/ca.pem")
 
 	pulled := d.exits(t, 0, "inventory", "pull", "localhost")
-	says(t, pulled.stdout, "file: hosts-secrets/admin")
-	says(t, pulled.stderr, "hosts-secrets/admin, hosts-secrets/app, hosts-secrets/servers")
+	says(t, pulled.Stdout, "file: hosts-secrets/admin")
+	says(t, pulled.Stderr, "hosts-secrets/admin, hosts-secrets/app, hosts-secrets/servers")
 	password := testutil.ReadFile(t, filepath.Join(d.dir, "hosts-secrets", "admin"))
-	saysNot(t, pulled.all(), strings.TrimSpace(string(password)))
+	saysNot(t, pulled.All(), strings.TrimSpace(string(password)))
 
 	host := *d
 	host.dir, host.env = d.home, []string{"ZOOCFGDIR=" + filepath.Join(d.home, "zk/zk2/conf")}
-	says(t, host.exits(t, 0, "znode", "whoami").stdout, "sasl: admin")
+	says(t, host.exits(t, 0, "znode", "whoami").Stdout, "sasl: admin")
 }

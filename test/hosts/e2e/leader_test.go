@@ -12,34 +12,34 @@ import (
 // epoch, so nothing was elected in between, and no acknowledged write is lost.
 func moveLeader(t *testing.T, w *world) {
 	inv := w.installed(t)
-	wr := w.startWriter(t)
+	wr := w.StartWriter(t)
 	from, epoch := w.ledBy(t, inv)
-	to := w.others(from)[0]
-	says(t, w.ok(t, "leader", "move", to.Name, "-i", inv, "--dry-run").stdout, "hand over the lead to "+to.Name)
-	r := w.exits(t, 1, "leader", "move", to.Name, "-i", inv)
-	says(t, r.stderr, "nothing was changed", "--yes")
+	to := w.Others(from)[0]
+	says(t, w.OK(t, "leader", "move", to.Name, "-i", inv, "--dry-run").Stdout, "hand over the lead to "+to.Name)
+	r := w.Exits(t, 1, "leader", "move", to.Name, "-i", inv)
+	says(t, r.Stderr, "nothing was changed", "--yes")
 
-	says(t, w.ok(t, "leader", "move", to.Name, "-i", inv, "--yes").stdout, to.Name+" leads; before, it was "+from.Name)
+	says(t, w.OK(t, "leader", "move", to.Name, "-i", inv, "--yes").Stdout, to.Name+" leads; before, it was "+from.Name)
 	wr.Progress(t)
 	if now, e := w.ledBy(t, inv); now != to || e != epoch+1 {
 		t.Errorf("%s leads epoch %d, want %s and %d", now.Name, e, to.Name, epoch+1)
 	}
 	says(t, execIn(t, from, `tail -n 3 "$1"/changes.log`, logDir), "hand over the lead to "+to.Name, `"result":"done"`)
-	says(t, w.ok(t, "leader", "move", to.Name, "-i", inv, "--yes").stdout, "nothing to do: "+to.Name+" leads")
-	says(t, w.exits(t, 1, "leader", "move", "nobody", "-i", inv, "--yes").stderr, "the inventory has no such host")
+	says(t, w.OK(t, "leader", "move", to.Name, "-i", inv, "--yes").Stdout, "nothing to do: "+to.Name+" leads")
+	says(t, w.Exits(t, 1, "leader", "move", "nobody", "-i", inv, "--yes").Stderr, "the inventory has no such host")
 
-	w.ok(t, "leader", "move", "-i", inv, "--yes")
+	w.OK(t, "leader", "move", "-i", inv, "--yes")
 	wr.Progress(t)
 	next, e := w.ledBy(t, inv)
 	if next == to || e != epoch+2 {
 		t.Errorf("%s leads epoch %d after a move from %s, want %d", next.Name, e, to.Name, epoch+2)
 	}
-	w.ok(t, "restart", "--only", next.Name, "-i", inv, "--yes")
+	w.OK(t, "restart", "--only", next.Name, "-i", inv, "--yes")
 	wr.Progress(t)
 	if now, e := w.ledBy(t, inv); now == next || e != epoch+3 {
 		t.Errorf("%s leads epoch %d after a restart of %s, want %d", now.Name, e, next.Name, epoch+3)
 	}
-	wr.check(t, inv)
+	w.verify(t, wr, inv)
 }
 
 // ledBy returns the leader, and the epoch of the last transaction.
@@ -49,6 +49,6 @@ func (w *world) ledBy(t *testing.T, inv string) (*testbed.Host, int) {
 		Name  string
 		Epoch int
 	}
-	must(t, json.Unmarshal([]byte(w.ok(t, "leader", "-i", inv, "-o", "json").stdout), &leader))
-	return w.host(t, leader.Name), leader.Epoch
+	must(t, json.Unmarshal([]byte(w.OK(t, "leader", "-i", inv, "-o", "json").Stdout), &leader))
+	return w.Named(t, leader.Name), leader.Epoch
 }

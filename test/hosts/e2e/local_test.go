@@ -12,7 +12,9 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 )
 
 // localUser is a user on this machine without root and SSH.
@@ -24,29 +26,30 @@ type localUser struct {
 
 func newLocalUser(t *testing.T) *localUser {
 	t.Helper()
-	return &localUser{bin: binary(t), home: t.TempDir(), dir: t.TempDir()}
+	sampled(t)
+	return &localUser{bin: ensemble.Binary(t), home: t.TempDir(), dir: t.TempDir()}
 }
 
 // exits runs zkctl, which must exit with status code.
-func (d *localUser) exits(t *testing.T, code int, args ...string) result {
+func (d *localUser) exits(t *testing.T, code int, args ...string) fixture.Result {
 	t.Helper()
 	return d.input(t, code, "", args...)
 }
 
 // input runs zkctl with text on its standard input. It must exit with status
 // code.
-func (d *localUser) input(t *testing.T, code int, text string, args ...string) result {
+func (d *localUser) input(t *testing.T, code int, text string, args ...string) fixture.Result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	return d.run(ctx, t, code, text, args...)
 }
 
-func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string, args ...string) result {
+func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string, args ...string) fixture.Result {
 	t.Helper()
 	env, began := append([]string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}, d.env...), time.Now()
 	r := cli.Zkctl{Path: d.bin, Context: ctx, Dir: d.dir, Env: env, Stdin: strings.NewReader(text), Split: true}.Exits(t, code, args...)
-	return result{r.Status, r.Out, r.Stderr, time.Since(began)}
+	return fixture.Result{Code: r.Status, Stdout: r.Out, Stderr: r.Stderr, Took: time.Since(began)}
 }
 
 // demoInventory returns inventory/local.yaml with free ports. A stall of a busy machine causes no election.
@@ -72,15 +75,15 @@ func TestLocalDemo(t *testing.T) {
 	inv := demoInventory(t)
 	d.uninstallAtEnd(t, "-i", inv)
 	r := d.exits(t, 0, "install", "-i", inv, "--yes")
-	t.Logf("the demo took %v", r.took.Round(time.Millisecond))
-	table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]
+	t.Logf("the demo took %v", r.Took.Round(time.Millisecond))
+	table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]
 	if strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 {
 		t.Errorf("it does not end with the status of three servers:\n%s", table)
 	}
 	before := listing(t, d.home)
 	r = d.exits(t, 0, "install", "-i", inv, "--yes")
-	says(t, r.stdout, "nothing to do")
-	t.Logf("the second run took %v", r.took.Round(time.Millisecond))
+	says(t, r.Stdout, "nothing to do")
+	t.Logf("the second run took %v", r.Took.Round(time.Millisecond))
 	if after := listing(t, d.home); after != before {
 		t.Errorf("the second run changed files; before:\n%s\nafter:\n%s", before, after)
 	}
@@ -100,7 +103,7 @@ func TestLocalDemo(t *testing.T) {
 
 	d.exits(t, 0, "install", "-i", inv, "--yes")
 	r = d.exits(t, 1, "uninstall", "-i", inv, "--delete-data")
-	says(t, r.stderr, "nothing was changed", "--yes")
+	says(t, r.Stderr, "nothing was changed", "--yes")
 	d.exits(t, 0, "uninstall", "-i", inv, "--delete-data", "--yes")
 	if left := listing(t, d.home); left != "" {
 		t.Errorf("left: %s", left)
@@ -156,9 +159,9 @@ func TestInventoryFaults(t *testing.T) {
 			testutil.WriteFile(t, filepath.Join(d.dir, "hosts.yaml"), c.text, 0o600)
 			for _, args := range [][]string{{"inventory", "check"}, {"plan"}, {"install", "--yes"}, {"status"}, {"uninstall", "--yes"}} {
 				r := d.exits(t, 1, append(args, "-i", "hosts.yaml")...)
-				says(t, r.stderr, c.want...)
-				if r.stdout != "" {
-					t.Errorf("%v: on standard output:\n%s", args, r.stdout)
+				says(t, r.Stderr, c.want...)
+				if r.Stdout != "" {
+					t.Errorf("%v: on standard output:\n%s", args, r.Stdout)
 				}
 			}
 		})
@@ -177,18 +180,18 @@ func TestInventorySources(t *testing.T) {
 	}
 	for n, warns := range map[int]bool{1: false, 2: true, 3: false, 4: true, 5: false, 6: true} {
 		r := d.input(t, 0, hosts(n), "inventory", "check", "-i", "-")
-		says(t, r.stdout, fmt.Sprintf("zk%d", n))
-		if got := strings.Contains(r.stderr, fmt.Sprintf("survive the failure of %d", (n-1)/2)); got != warns {
-			t.Errorf("%d participants: warned %v\n%s", n, got, r.stderr)
+		says(t, r.Stdout, fmt.Sprintf("zk%d", n))
+		if got := strings.Contains(r.Stderr, fmt.Sprintf("survive the failure of %d", (n-1)/2)); got != warns {
+			t.Errorf("%d participants: warned %v\n%s", n, got, r.Stderr)
 		}
 	}
 	over := testutil.WriteFile(t, filepath.Join(d.dir, "over.yaml"), "ports: {client: 12181}\n", 0o600)
-	says(t, d.input(t, 0, hosts(3), "inventory", "check", "-i", "-", "-i", over).stdout, "12181")
+	says(t, d.input(t, 0, hosts(3), "inventory", "check", "-i", "-", "-i", over).Stdout, "12181")
 
-	first := testutil.WriteFile(t, filepath.Join(d.dir, "first.yaml"), d.exits(t, 0, "init").stdout, 0o600)
+	first := testutil.WriteFile(t, filepath.Join(d.dir, "first.yaml"), d.exits(t, 0, "init").Stdout, 0o600)
 	d.exits(t, 0, "inventory", "check", "-i", first)
-	says(t, d.exits(t, 0, "inventory", "schema").stdout, `"$schema"`, "dataLogDir")
-	says(t, d.exits(t, 1, "install", "-i", "nowhere.yaml").stderr, "nowhere.yaml")
+	says(t, d.exits(t, 0, "inventory", "schema").Stdout, `"$schema"`, "dataLogDir")
+	says(t, d.exits(t, 1, "install", "-i", "nowhere.yaml").Stderr, "nowhere.yaml")
 	d.exits(t, 2, "install")
 	d.exits(t, 2, "install", "-i", first, "--no-such-flag")
 	d.exits(t, 1, "plan", "-i", first, "--only", "nobody")

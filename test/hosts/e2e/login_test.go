@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -18,21 +19,21 @@ import (
 func (w *world) userWithoutKey(t *testing.T) *world {
 	t.Helper()
 	s := *w
-	s.home = t.TempDir()
-	known := testutil.ReadFile(t, w.tb.KnownHosts())
-	must(t, os.Mkdir(filepath.Join(s.home, ".ssh"), 0o700))
+	s.Home = t.TempDir()
+	known := testutil.ReadFile(t, w.KnownHosts())
+	must(t, os.Mkdir(filepath.Join(s.Home, ".ssh"), 0o700))
 	must(t, os.WriteFile(s.knownHosts(), known, 0o600))
 	return &s
 }
 
-func (w *world) knownHosts() string { return filepath.Join(w.home, ".ssh/known_hosts") }
+func (w *world) knownHosts() string { return filepath.Join(w.Home, ".ssh/known_hosts") }
 
 // serverOwners checks that the servers run as their own account although
 // another user installed them, and that no file of zkctl belongs to the login
 // user.
 func (w *world) serverOwners(t *testing.T, login string) {
 	t.Helper()
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		if got := execIn(t, h, `stat -c %U /proc/$(cat $1)`, pidFile); got != "zookeeper" {
 			t.Errorf("%s: the server runs as %q", h.Name, got)
 		}
@@ -46,18 +47,18 @@ func (w *world) serverOwners(t *testing.T, login string) {
 func sudoLogin(t *testing.T, w *world) {
 	w.bare(t)
 	inv := w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoUser})
-	w.ok(t, "install", "-i", inv, "--yes")
-	w.healthy(t, inv)
+	w.OK(t, "install", "-i", inv, "--yes")
+	w.Healthy(t, inv)
 	w.serverOwners(t, testbed.SudoUser)
-	says(t, w.ok(t, "install", "-i", inv).stdout, "nothing to do")
-	w.ok(t, "purge", "-i", inv, "--dry-run")
-	h := w.hosts()[0]
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
+	w.OK(t, "purge", "-i", inv, "--dry-run")
+	h := w.Servers[0]
 	pid := serverRun(t, h)
-	w.ok(t, "restart", "-i", inv, "--only", "h1", "--yes")
+	w.OK(t, "restart", "-i", inv, "--only", "h1", "--yes")
 	if now := serverRun(t, h); now == pid || now == "" {
 		t.Errorf("restart left process %s for %s", now, pid)
 	}
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 }
 
 // logins installs with each supported way to log in, with or without a
@@ -87,7 +88,7 @@ func sudoPassword(t *testing.T, w *world) {
 	s.send(t, "y")
 	text := s.end(t, 0, testbed.SudoPasswordPassword, "wrong-pass")
 	says(t, text, "leader", "follower")
-	w.healthy(t, inv)
+	w.Healthy(t, inv)
 	w.serverOwners(t, testbed.SudoPasswordUser)
 	w.runLog(t, "install")
 	s = w.terminal(t, "install", "-i", inv, "--same-password")
@@ -109,7 +110,7 @@ func passwordLogin(t *testing.T, w *world) {
 	if n := strings.Count(text, "password of"); n != 1 {
 		t.Errorf("it asked %d times:\n%s", n, text)
 	}
-	s.healthy(t, inv)
+	s.Healthy(t, inv)
 	s.runLog(t, "install")
 }
 
@@ -117,11 +118,11 @@ func passwordLogin(t *testing.T, w *world) {
 func nobodyToAsk(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
 	inv := s.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
-	r := s.exits(t, 1, "install", "-i", inv, "--yes")
-	says(t, r.all(), "h1", "h2", "h3", "try: ")
+	r := s.Exits(t, 1, "install", "-i", inv, "--yes")
+	says(t, r.All(), "h1", "h2", "h3", "try: ")
 	inv = w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
-	r = w.exits(t, 1, "install", "-i", inv, "--yes")
-	says(t, r.all(), "sudo", "password", "try: ")
+	r = w.Exits(t, 1, "install", "-i", inv, "--yes")
+	says(t, r.All(), "sudo", "password", "try: ")
 }
 
 // agentLogin has its key only in an agent.
@@ -136,22 +137,22 @@ func agentLogin(t *testing.T, w *world) {
 	t.Cleanup(func() { _ = agent.Process.Kill(); _ = agent.Wait() })
 	_, err = bufio.NewReader(out).ReadString('\n')
 	must(t, err)
-	add := exec.CommandContext(t.Context(), "ssh-add", w.tb.KeyFile())
+	add := exec.CommandContext(t.Context(), "ssh-add", w.KeyFile())
 	add.Env = append(os.Environ(), "SSH_AUTH_SOCK="+socket)
 	testutil.Run(t, add)
-	s.exits(t, 1, "plan", "-i", inv) // without the agent
-	cmd := s.command(t.Context(), "plan", "-i", inv)
+	s.Exits(t, 1, "plan", "-i", inv) // without the agent
+	cmd := s.Command(t, fixture.Line("plan", "-i", inv))
 	cmd.Env = append(cmd.Env, "SSH_AUTH_SOCK="+socket)
-	if r := s.run(t, cmd, "plan, with an agent"); r.code != 0 {
-		t.Errorf("exit status %d\n%s", r.code, r.all())
+	if r := cmd.Start(t).Wait(t); r.Code != 0 {
+		t.Errorf("exit status %d\n%s", r.Code, r.All())
 	}
 }
 
 // passphraseLogin has a key with a passphrase, and zkctl asks for it once.
 func passphraseLogin(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
-	key := filepath.Join(s.home, "locked")
-	text := testutil.ReadFile(t, w.tb.KeyFile())
+	key := filepath.Join(s.Home, "locked")
+	text := testutil.ReadFile(t, w.KeyFile())
 	must(t, os.WriteFile(key, text, 0o600))
 	testutil.Run(t, exec.Command("ssh-keygen", "-p", "-P", "", "-N", "open sesame", "-f", key))
 	inv := s.inventory(t, inventorySpec{ssh: "user: root, identityFiles: [" + key + "]"})
@@ -167,23 +168,23 @@ func passphraseLogin(t *testing.T, w *world) {
 // throughBastion can reach h2 and h3 only through h1.
 func throughBastion(t *testing.T, w *world) {
 	w.bare(t)
-	for _, h := range w.hosts()[1:] {
-		must(t, w.tb.Cut(t.Context(), testbed.ControllerName, h.Name))
+	for _, h := range w.Servers[1:] {
+		must(t, w.Cut(t.Context(), testbed.ControllerName, h.Name))
 	}
 	direct := w.inventory(t, inventorySpec{ssh: "user: root, connectTimeout: 2s"})
-	says(t, w.exits(t, 1, "plan", "-i", direct).all(), "h2: connect: FAILED", "h3: connect: FAILED")
+	says(t, w.Exits(t, 1, "plan", "-i", direct).All(), "h2: connect: FAILED", "h3: connect: FAILED")
 
-	inv := w.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: %s, bastions: [ops@%s]", testbed.SudoUser, w.hosts()[0].Addr)})
-	r := w.ok(t, "install", "-i", inv, "--yes")
-	table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]
+	inv := w.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: %s, bastions: [ops@%s]", testbed.SudoUser, w.Servers[0].Addr)})
+	r := w.OK(t, "install", "-i", inv, "--yes")
+	table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]
 	if strings.Count(table, "serving") != 3 {
 		t.Errorf("through the bastion the servers' state is not seen:\n%s", table)
 	}
-	t.Logf("installing through a bastion took %v", r.took.Round(time.Millisecond))
-	says(t, w.ok(t, "install", "-i", inv).stdout, "nothing to do")
+	t.Logf("installing through a bastion took %v", r.Took.Round(time.Millisecond))
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.viaSSHConfig(t)
-	must(t, w.tb.Heal(t.Context()))
-	w.healthy(t, inv)
+	must(t, w.Heal(t.Context()))
+	w.Healthy(t, inv)
 }
 
 // viaSSHConfig uses the names of the hosts and the bastion from ~/.ssh/config.
@@ -191,24 +192,24 @@ func (w *world) viaSSHConfig(t *testing.T) {
 	t.Helper()
 	s := w.userWithoutKey(t)
 	config := fmt.Sprintf("Host zk*\n  User root\n  IdentityFile %s\n  ProxyJump h1\nHost h1\n  HostName %s\n  User ops\n  IdentityFile %s\n",
-		w.tb.KeyFile(), w.hosts()[0].Addr, w.tb.KeyFile())
-	for i, h := range w.hosts() {
+		w.KeyFile(), w.Servers[0].Addr, w.KeyFile())
+	for i, h := range w.Servers {
 		config += fmt.Sprintf("Host zk%d\n  HostName %s\n", i+1, h.Addr)
 	}
-	must(t, os.WriteFile(filepath.Join(s.home, ".ssh/config"), []byte(config), 0o600))
+	must(t, os.WriteFile(filepath.Join(s.Home, ".ssh/config"), []byte(config), 0o600))
 	text := "name: e2e\nhosts:\n"
-	for i, h := range w.hosts() {
+	for i, h := range w.Servers {
 		text += fmt.Sprintf("  - {name: %s, address: %s, ssh: {address: zk%d}}\n", h.Name, h.Addr, i+1)
 	}
 	inv := testutil.TempFile(t, "hosts.yaml", text)
-	says(t, s.ok(t, "plan", "-i", inv).all(), "h1: connected", "h2: connected", "h3: connected")
+	says(t, s.OK(t, "plan", "-i", inv).All(), "h1: connected", "h2: connected", "h3: connected")
 }
 
 // hostKeys tests a host whose key changed, then hosts whose keys are unknown.
 func hostKeys(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
-	inv := s.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: root, identityFiles: [%s]", w.tb.KeyFile())})
-	s.ok(t, "plan", "-i", inv)
+	inv := s.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: root, identityFiles: [%s]", w.KeyFile())})
+	s.OK(t, "plan", "-i", inv)
 	known := testutil.ReadFile(t, s.knownHosts())
 
 	// Replace the key of h2, which is in the second line.
@@ -217,8 +218,8 @@ func hostKeys(t *testing.T, w *world) {
 	lines[1] = strings.Join([]string{second[0], first[1], first[2]}, " ")
 	must(t, os.WriteFile(s.knownHosts(), []byte(strings.Join(lines, "\n")+"\n"), 0o600))
 	for _, more := range [][]string{nil, {"--accept-new-host-keys"}} {
-		r := s.exits(t, 1, append([]string{"plan", "-i", inv}, more...)...)
-		says(t, r.all(), "h1: connected", "h3: connected", "h2", s.knownHosts()+":2", "changed", "ssh-keygen", "-R "+w.hosts()[1].Addr.String())
+		r := s.Exits(t, 1, append([]string{"plan", "-i", inv}, more...)...)
+		says(t, r.All(), "h1: connected", "h3: connected", "h2", s.knownHosts()+":2", "changed", "ssh-keygen", "-R "+w.Servers[1].Addr.String())
 	}
 	if now, err := os.ReadFile(s.knownHosts()); err != nil || string(now) != strings.Join(lines, "\n")+"\n" {
 		t.Errorf("known_hosts was changed: %v\n%s", err, now)
@@ -226,17 +227,17 @@ func hostKeys(t *testing.T, w *world) {
 
 	// The keys of h2 and h3 are unknown.
 	must(t, os.WriteFile(s.knownHosts(), []byte(lines[0]+"\n"), 0o600))
-	r := s.exits(t, 1, "plan", "-i", inv)
-	says(t, r.all(), "h1: connected", "h2", "h3", "--accept-new-host-keys", "SHA256:")
-	s.ok(t, "plan", "-i", inv, "--accept-new-host-keys")
-	for _, h := range w.hosts() { // use ssh-keygen, as the system's ssh config may require hashed names
+	r := s.Exits(t, 1, "plan", "-i", inv)
+	says(t, r.All(), "h1: connected", "h2", "h3", "--accept-new-host-keys", "SHA256:")
+	s.OK(t, "plan", "-i", inv, "--accept-new-host-keys")
+	for _, h := range w.Servers { // use ssh-keygen, as the system's ssh config may require hashed names
 		out := testutil.Output(t, exec.Command("ssh-keygen", "-f", s.knownHosts(), "-F", h.Addr.String()))
 		says(t, string(out), " ssh-ed25519 ")
 	}
-	s.ok(t, "plan", "-i", inv) // strict checking again, now with known keys
+	s.OK(t, "plan", "-i", inv) // strict checking again, now with known keys
 	// ssh accepts the file that zkctl wrote.
-	ssh := w.tb.Controller().Command(t.Context(), "ssh", "-F", "/dev/null", "-i", w.tb.KeyFile(), "-o", "UserKnownHostsFile="+s.knownHosts(),
-		"-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "root@"+w.hosts()[2].Addr.String(), "true")
+	ssh := w.Controller().Command(t.Context(), "ssh", "-F", "/dev/null", "-i", w.KeyFile(), "-o", "UserKnownHostsFile="+s.knownHosts(),
+		"-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "root@"+w.Servers[2].Addr.String(), "true")
 	if out, err := ssh.CombinedOutput(); err != nil {
 		t.Errorf("ssh does not accept the known_hosts that zkctl wrote: %v\n%s", err, out)
 	}

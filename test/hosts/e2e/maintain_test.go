@@ -1,10 +1,8 @@
 package e2e
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,6 +13,8 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -24,17 +24,12 @@ import (
 const patch = `! pgrep -f 'zkctl serve[r]' >/dev/null && echo >>/root/patches && echo "patched $(hostname)"`
 
 func TestMaintenance(t *testing.T) {
-	testutil.Long(t, "the smoke test is TestPlain")
 	t.Parallel()
 	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
 		t.Run(string(flavour), func(t *testing.T) {
-			if flavour == testbed.Plain {
-				sample.Omit(t)
-			}
-			play(t, flavour, append([]scene{
+			play(t, flavour, []scene{
 				{name: "patch and reboot", run: patchAndReboot},
 				{name: "failed command", run: failedCommand},
-			}, underBoth([]scene{
 				{name: "interrupted", run: interruptedMaintenance},
 				{name: "command left running", run: commandLeftRunning},
 				{name: "command that reboots", run: commandReboots},
@@ -44,7 +39,7 @@ func TestMaintenance(t *testing.T) {
 				{name: "host does not return", run: hostDoesNotReturn},
 				{name: "own machine", run: ownMachine},
 				{name: "shared machine", run: sharedMachine},
-			})...))
+			})
 		})
 	}
 }
@@ -52,9 +47,9 @@ func TestMaintenance(t *testing.T) {
 // tally counts the boots and the runs of patch from now on. The function returns them for each host, as "boots/runs".
 func (w *world) tally(t *testing.T) func() string {
 	t.Helper()
-	harness.ExecAll(t, w.hosts(), `printf '#!/bin/sh\necho >>/root/boots\n' >/etc/rc.local; chmod +x /etc/rc.local; : >/root/boots; : >/root/patches; rm -rf /var/lib/zkctl-host/roll-*`)
+	harness.ExecAll(t, w.Servers, `printf '#!/bin/sh\necho >>/root/boots\n' >/etc/rc.local; chmod +x /etc/rc.local; : >/root/boots; : >/root/patches; rm -rf /var/lib/zkctl-host/roll-*`)
 	return func() string {
-		return strings.Join(lists.Map(w.hosts(), func(h *testbed.Host) string {
+		return strings.Join(lists.Map(w.Servers, func(h *testbed.Host) string {
 			return execIn(t, h, `echo $(wc -l </root/boots)/$(wc -l </root/patches)`)
 		}), " ")
 	}
@@ -74,47 +69,34 @@ func wantTally(t *testing.T, tally func() string, want string) {
 func (w *world) leading(t *testing.T) string {
 	t.Helper()
 	inv := w.installed(t)
-	w.ok(t, "leader", "move", "h3", "-i", inv, "--yes")
+	w.OK(t, "leader", "move", "h3", "-i", inv, "--yes")
 	return inv
 }
 
 // until starts zkctl, and calls then with its process when it has printed a line that matches. It returns all that zkctl printed.
 func (w *world) until(t *testing.T, line string, then func(pid int), args ...string) (out string, code int) {
 	t.Helper()
-	cmd := w.command(t.Context(), args...)
-	pipe, err := cmd.StdoutPipe()
-	must(t, err)
-	cmd.Stderr = cmd.Stdout
-	must(t, cmd.Start())
-	var all strings.Builder
-	lines, seen := bufio.NewReader(io.TeeReader(pipe, &all)), false
-	for text, err := lines.ReadString('\n'); err == nil; text, err = lines.ReadString('\n') {
-		if !seen && regexp.MustCompile(line).MatchString(text) {
-			seen = true
-			then(cmd.Process.Pid)
-		}
-	}
-	_ = cmd.Wait() // the caller checks the status
-	if w.log.Printf("zkctl %q, watched for %q:\n%s", args, line, &all); !seen {
-		t.Fatalf("zkctl did not print %q:\n%s", line, &all)
-	}
-	return all.String(), cmd.ProcessState.ExitCode()
+	cmd := w.Command(t, fixture.Line(args...)).Start(t)
+	cmd.Until(t, line, func() bool { return regexp.MustCompile(line).MatchString(cmd.Text()) })
+	then(cmd.Process.Pid)
+	r := cmd.Wait(t)
+	return cmd.Text(), r.Code
 }
 
 func patchAndReboot(t *testing.T, w *world) {
 	inv, tally := w.installed(t), w.tally(t)
-	w.ok(t, "leader", "move", "h2", "-i", inv, "--yes")
+	w.OK(t, "leader", "move", "h2", "-i", inv, "--yes")
 	args := []string{"restart", "-i", inv, "--run", `while [ "$(hostname)" = h3 ] && [ ! -e /run/go-on ]; do sleep 0.2; done; ` + patch, "--reboot", "--yes"}
 	var planned struct{ Plan struct{ Order []string } }
-	must(t, json.Unmarshal([]byte(w.ok(t, append(args, "--dry-run", "-o", "json")...).stdout), &planned))
+	must(t, json.Unmarshal([]byte(w.OK(t, append(args, "--dry-run", "-o", "json")...).Stdout), &planned))
 	if !slices.Equal(planned.Plan.Order, []string{"h1", "h3", "h2"}) {
 		t.Errorf("the order is %q", planned.Plan.Order)
 	}
-	wr := w.startWriter(t)
+	wr := w.StartWriter(t)
 	out, code := w.until(t, `h3: \$ while`, func(int) { // h1 has rebooted
-		defer execIn(t, w.hosts()[2], "touch /run/go-on")
-		execIn(t, w.hosts()[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
-		says(t, w.exits(t, 1, "stop", "-i", inv, "--yes").all(), "another zkctl is working")
+		defer execIn(t, w.Servers[2], "touch /run/go-on")
+		execIn(t, w.Servers[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
+		says(t, w.Exits(t, 1, "stop", "-i", inv, "--yes").All(), "another zkctl is working")
 	}, args...)
 	if code != 0 {
 		t.Fatalf("exit status %d\n%s", code, out)
@@ -122,37 +104,37 @@ func patchAndReboot(t *testing.T, w *world) {
 	says(t, out, "in this order: h1, h3, h2", "h1: | patched h1", "h2: | patched h2", "HEALTHY")
 	wantTally(t, tally, "1/1 1/1 1/1")
 	wr.Progress(t)
-	wr.check(t, inv)
-	harness.ExecAll(t, w.hosts(), `! ls -d /var/lib/zkctl-host/roll-* && ! ls /etc/zkctl/.zkctl.lock && ! ls /run/zkctl-*.lock`)
-	says(t, w.ok(t, "history", "-i", inv).stdout, "--reboot")
+	w.verify(t, wr, inv)
+	harness.ExecAll(t, w.Servers, `! ls -d /var/lib/zkctl-host/roll-* && ! ls /etc/zkctl/.zkctl.lock && ! ls /run/zkctl-*.lock`)
+	says(t, w.OK(t, "history", "-i", inv).Stdout, "--reboot")
 }
 
 func failedCommand(t *testing.T, w *world) {
 	inv, tally := w.leading(t), w.tally(t)
 	args := []string{"restart", "-i", inv, "--yes", "--run", `[ ! -e /root/broken ] || { printf 'E: broken \033[2Jpackages\n' >&2; exit 100; }; ` + patch}
-	execIn(t, w.hosts()[1], "touch /root/broken")
-	last := serverRun(t, w.hosts()[2])
-	out := w.exits(t, 1, args...).all()
+	execIn(t, w.Servers[1], "touch /root/broken")
+	last := serverRun(t, w.Servers[2])
+	out := w.Exits(t, 1, args...).All()
 	says(t, out, "h2: | E: broken", "exit status 100", "started there again")
 	saysNot(t, out, "\x1b")
-	if w.healthy(t, inv); serverRun(t, w.hosts()[2]) != last {
+	if w.Healthy(t, inv); serverRun(t, w.Servers[2]) != last {
 		t.Error("h3 was restarted")
 	}
-	execIn(t, w.hosts()[1], "rm /root/broken")
-	says(t, w.ok(t, args...).all(), "has finished h1")
+	execIn(t, w.Servers[1], "rm /root/broken")
+	says(t, w.OK(t, args...).All(), "has finished h1")
 	wantTally(t, tally, "0/1 0/1 0/1")
 
-	says(t, w.ok(t, "status", "-i", inv, "--may-stop", "h1").stdout, "h1 may go down now")
-	w.ok(t, "stop", "-i", inv, "--only", "h2", "--yes")
-	says(t, w.exits(t, 3, "status", "-i", inv, "--may-stop", w.hosts()[0].Addr.String()).stdout, "h1 must not go down now")
-	w.ok(t, "status", "-i", inv, "--may-stop", "h2")
-	w.exits(t, 3, "status", "-i", inv, "--may-stop", "h1", "--may-stop", "h2")
-	says(t, execIn(t, w.hosts()[0], hostBinary+` status --may-stop "$(hostname)"; :`), "must not go down now: the other voters")
+	says(t, w.OK(t, "status", "-i", inv, "--may-stop", "h1").Stdout, "h1 may go down now")
+	w.OK(t, "stop", "-i", inv, "--only", "h2", "--yes")
+	says(t, w.Exits(t, 3, "status", "-i", inv, "--may-stop", w.Servers[0].Addr.String()).Stdout, "h1 must not go down now")
+	w.OK(t, "status", "-i", inv, "--may-stop", "h2")
+	w.Exits(t, 3, "status", "-i", inv, "--may-stop", "h1", "--may-stop", "h2")
+	says(t, execIn(t, w.Servers[0], hostBinary+` status --may-stop "$(hostname)"; :`), "must not go down now: the other voters")
 	for _, wrong := range [][]string{{"--run", "--reboot"}, {"--run", "apt-get", "upgrade"}, {"--run", " "}, {"--run", "a", "--run", "b"}, {"--start-over"}, {"--reboot", "--at-once"}} {
-		w.exits(t, 2, append([]string{"restart", "-i", inv, "--yes"}, wrong...)...)
+		w.Exits(t, 2, append([]string{"restart", "-i", inv, "--yes"}, wrong...)...)
 	}
-	w.exits(t, 1, append(args, "--only", "h1")...)
-	says(t, w.ok(t, args...).all(), "in this order: h2, ") // a finished roll leaves nothing to skip
+	w.Exits(t, 1, append(args, "--only", "h1")...)
+	says(t, w.OK(t, args...).All(), "in this order: h2, ") // a finished roll leaves nothing to skip
 	wantTally(t, tally, "0/2 0/2 0/2")
 }
 
@@ -162,12 +144,12 @@ func interruptedMaintenance(t *testing.T, w *world) {
 		signal := []syscall.Signal{syscall.SIGKILL, syscall.SIGINT}[round/2]
 		steps := [][]string{{`h1: serves`, `h2: run the command\n`, `h3: stop server`}, {`h1: start server`, `h2: reboot\n`, `h3: \| begun`}}[round%2]
 		inv, tally := w.leading(t), w.tally(t)
-		wr := w.startWriter(t)
+		wr := w.StartWriter(t)
 		args := []string{"restart", "-i", inv, "--run", slow, "--reboot", "--yes"}
 		for _, step := range steps {
 			eventually(t, "all hosts", func() error { // else the run goes on without one, or refuses
-				if r := w.zkctl(t, append(args, "--dry-run")...); r.code != 0 || strings.Contains(r.all(), "FAILED") {
-					return fmt.Errorf("%s", r.all())
+				if r := w.Zkctl(t, append(args, "--dry-run")...); r.Code != 0 || strings.Contains(r.All(), "FAILED") {
+					return fmt.Errorf("%s", r.All())
 				}
 				return nil
 			})
@@ -175,24 +157,24 @@ func interruptedMaintenance(t *testing.T, w *world) {
 				t.Fatalf("the run ended well after %v at %q", signal, step)
 			}
 		}
-		w.ok(t, args...)
+		w.OK(t, args...)
 		wantTally(t, tally, "1/1 1/1 1/1")
-		wr.check(t, inv)
+		w.verify(t, wr, inv)
 	}
 }
 
 // The command may still reboot its host, so no other command counts on that host.
 func commandLeftRunning(t *testing.T, w *world) {
-	inv, h := w.leading(t), w.hosts()[0]
+	inv, h := w.leading(t), w.Servers[0]
 	args := []string{"restart", "-i", inv, "--yes", "--only", "h1", "--run", "echo begun; until rm /run/go-on 2>/dev/null; do sleep 0.2; done; echo ended"}
 	out, _ := w.until(t, `\| begun`, func(pid int) { must(t, syscall.Kill(pid, syscall.SIGINT)) }, args...)
 	says(t, out, "the command goes on there", "kill -- -")
 	for _, other := range [][]string{{"start"}, {"install"}, {"restart", "--run", "true"}} {
-		says(t, w.exits(t, 1, append(other, "-i", inv, "--yes")...).all(), "the command of an interrupted roll still runs on h1")
+		says(t, w.Exits(t, 1, append(other, "-i", inv, "--yes")...).All(), "the command of an interrupted roll still runs on h1")
 	}
 	execIn(t, h, "systemctl start zkctl-h1 || /etc/init.d/zkctl-h1 start")
-	w.healthy(t, inv)
-	says(t, w.exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h2", "--reboot").all(), "still runs on h1")
+	w.Healthy(t, inv)
+	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h2", "--reboot").All(), "still runs on h1")
 	out, code := w.until(t, `\| begun`, func(int) { execIn(t, h, "touch /run/go-on") }, args...)
 	if says(t, out, "wait for the command that still runs", "| ended"); code != 0 {
 		t.Errorf("exit status %d", code)
@@ -205,15 +187,15 @@ func commandReboots(t *testing.T, w *world) {
 	if w.flavour == testbed.Plain {
 		t.Skip("its init has no runlevel")
 	}
-	wr := w.startWriter(t)
-	w.ok(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || systemctl --no-block reboot; }`)
+	wr := w.StartWriter(t)
+	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || systemctl --no-block reboot; }`)
 	wantTally(t, tally, "1/1 0/1 1/1")
-	wr.check(t, inv)
+	w.verify(t, wr, inv)
 }
 
 func commandCutsConnection(t *testing.T, w *world) {
 	inv, tally := w.leading(t), w.tally(t)
-	out := w.ok(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `sleep 1; pkill -f '^sshd: roo[t]'; seq 30000; read x || `+patch).all()
+	out := w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `sleep 1; pkill -f '^sshd: roo[t]'; seq 30000; read x || `+patch).All()
 	if says(t, out, "| 1\n", "| 30000\n", "patched h1"); strings.Count(out, "h1: | ") != 30001 {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
@@ -224,44 +206,44 @@ func commandCutsConnection(t *testing.T, w *world) {
 func firewallAfterReboot(t *testing.T, w *world) {
 	need.Program(t, "nft", "nftables")
 	inv, tally := w.leading(t), w.tally(t)
-	harness.ExecAll(t, w.hosts(), `echo "nft 'table inet test { chain in { type filter hook input priority 0; tcp dport 2888 drop; }; }'" >>/etc/rc.local`)
-	undo(t, w.hosts(), "rm /etc/rc.local; nft flush ruleset")
-	says(t, w.exits(t, 1, "restart", "-i", inv, "--yes", "--reboot").all(), "restart h3: refused", "could not form a quorum", "2888 of h1")
+	harness.ExecAll(t, w.Servers, `echo "nft 'table inet test { chain in { type filter hook input priority 0; tcp dport 2888 drop; }; }'" >>/etc/rc.local`)
+	undo(t, w.Servers, "rm /etc/rc.local; nft flush ruleset")
+	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--reboot").All(), "restart h3: refused", "could not form a quorum", "2888 of h1")
 	wantTally(t, tally, "1/0 1/0 0/0")
 }
 
 func diskAfterReboot(t *testing.T, w *world) {
-	inv, h := w.leading(t), w.hosts()[0]
+	inv, h := w.leading(t), w.Servers[0]
 	w.tally(t)
-	w.ok(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	const dir = "/var/lib/zkctl/zkdatalog"
 	execIn(t, h, `cp -a $1 /root/disk && mount -t tmpfs disk $1 && cp -a /root/disk/. $1`, dir)
 	t.Cleanup(func() { w.bare(t) })
-	says(t, w.exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h1", "--timeout", "5s", "--run", "umount "+dir).all(), dir+" was on the file system at "+dir)
+	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h1", "--timeout", "5s", "--run", "umount "+dir).All(), dir+" was on the file system at "+dir)
 	if serverPID(t, h) != "" {
 		t.Error("the server was started")
 	}
 }
 
 func hostDoesNotReturn(t *testing.T, w *world) {
-	inv, tally, h := w.leading(t), w.tally(t), w.hosts()[1]
+	inv, tally, h := w.leading(t), w.tally(t), w.Servers[1]
 	args := []string{"restart", "-i", inv, "--yes", "--run", `sleep 2; ` + patch, "--reboot"}
 	out, code := w.until(t, `h2: run the command\n`, func(int) { must(t, h.Kill(t.Context())) }, append(args, "--reboot-timeout", "25s")...)
 	if says(t, out, "has not returned within 25s", "remaining hosts were not touched"); code != 1 {
 		t.Errorf("exit status %d", code)
 	}
-	says(t, w.exits(t, 1, args...).all(), "restart h3: refused")
+	says(t, w.Exits(t, 1, args...).All(), "restart h3: refused")
 	must(t, h.Boot(t.Context()))
-	w.ok(t, append(args, "--break-lock")...)
+	w.OK(t, append(args, "--break-lock")...)
 	if got := tally(); !regexp.MustCompile(`^1/1 [12]/[0-2] 1/1$`).MatchString(got) { // the power cut may have lost what h2 wrote last
 		t.Errorf("boots/runs are %s", got)
 	}
 }
 
 func ownMachine(t *testing.T, w *world) {
-	inv, tally, h := w.leading(t), w.tally(t), w.hosts()[0]
+	inv, tally, h := w.leading(t), w.tally(t), w.Servers[0]
 	for _, file := range []string{"id_ed25519", "known_hosts"} {
-		_, err := h.ExecInput(t.Context(), strings.NewReader(string(testutil.ReadFile(t, w.home+"/.ssh/"+file))), "sh", "-c", "umask 077; cat >/root/.ssh/"+file)
+		_, err := h.ExecInput(t.Context(), strings.NewReader(string(testutil.ReadFile(t, w.Home+"/.ssh/"+file))), "sh", "-c", "umask 077; cat >/root/.ssh/"+file)
 		must(t, err)
 	}
 	says(t, execIn(t, h, `echo "$1" >/root/hosts.yaml; HOME=/root `+hostBinary+` restart -i /root/hosts.yaml --reboot --yes 2>&1; echo "status $?"`, string(testutil.ReadFile(t, inv))),
@@ -271,30 +253,29 @@ func ownMachine(t *testing.T, w *world) {
 
 func sharedMachine(t *testing.T, w *world) {
 	w.bare(t)
-	t.Cleanup(func() { w.bare(t); harness.ExecAll(t, w.hosts(), "rm -rf /opt/zk") })
+	t.Cleanup(func() { w.bare(t); harness.ExecAll(t, w.Servers, "rm -rf /opt/zk") })
 	second := func(name string, h *testbed.Host) string {
 		return fmt.Sprintf("  - {name: %s, address: %s, paths: {baseDir: /opt/zk}, ports: {client: 2182, quorum: 2889, election: 3889}}\n", name, h.Addr)
 	}
-	h1, h2 := w.hosts()[0], w.hosts()[1]
-	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{}.text(w.hosts())+second("a", h1)+second("b", h2))
-	w.ok(t, "install", "-i", five, "--yes")
-	tally, wr := w.tally(t), w.startWriter(t)
+	h1, h2 := w.Servers[0], w.Servers[1]
+	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{}.text(w.Servers)+second("a", h1)+second("b", h2))
+	w.OK(t, "install", "-i", five, "--yes")
+	tally, wr := w.tally(t), w.StartWriter(t)
 	args := []string{"restart", "-i", five, "--yes", "--run", patch, "--reboot"}
-	says(t, w.exits(t, 1, append(args, "--only", "h1")...).all(), "the same machine has a", "--only a")
-	w.ok(t, "stop", "-i", five, "--only", "h3", "--yes")
-	says(t, w.exits(t, 1, append(args, "--only", "h1,a")...).all(), "only 2 of 5 voters would be left")
-	says(t, w.exits(t, 3, "status", "-i", five, "--may-stop", "a").stdout, "h1 and a must not go down now")
-	w.ok(t, args...)
+	says(t, w.Exits(t, 1, append(args, "--only", "h1")...).All(), "the same machine has a", "--only a")
+	w.OK(t, "stop", "-i", five, "--only", "h3", "--yes")
+	says(t, w.Exits(t, 1, append(args, "--only", "h1,a")...).All(), "only 2 of 5 voters would be left")
+	says(t, w.Exits(t, 3, "status", "-i", five, "--may-stop", "a").Stdout, "h1 and a must not go down now")
+	w.OK(t, args...)
 	wantTally(t, tally, "1/1 1/1 1/1")
-	wr.check(t, five)
+	w.verify(t, wr, five)
 }
 
 func TestMaintenanceOfApache(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	jar := need.File(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
 	w := boot(t, testbed.Systemd).scene(t)
-	for i, h := range w.hosts() {
+	for i, h := range w.Servers {
 		execIn(t, h, `mkdir -p /opt/zk/data; cd /opt/zk; echo $2 >data/myid
 printf '%s\n' tickTime=2000 initLimit=10 syncLimit=5 dataDir=/opt/zk/data clientPort=2181 admin.enableServer=false '4lw.commands.whitelist=*' >zoo.cfg
 for i in 1 2 3; do echo server.$i=10.77.0.1$i:2888:3888; done >>zoo.cfg
@@ -302,38 +283,38 @@ printf '[Service]\nExecStart=/usr/bin/java -Xmx128m -XX:TieredStopAtLevel=1 -cp 
 systemctl start zk; [ $2 = 2 ] || systemctl enable zk`, jar, fmt.Sprint(i+1))
 	}
 	eventually(t, "Apache ZooKeeper to serve", func() error {
-		return w.command(t.Context(), "status", "--servers", "10.77.0.11,10.77.0.12,10.77.0.13").Run()
+		return w.succeeds(t, "status", "--servers", "10.77.0.11,10.77.0.12,10.77.0.13")
 	})
-	inv := testutil.TempFile(t, "hosts.yaml", w.ok(t, "adopt", "root@"+w.hosts()[0].Addr.String()).stdout)
-	tally, wr := w.tally(t), w.startWriter(t)
-	w.ok(t, "restart", "-i", inv, "--yes", "--run", `! pgrep java && `+patch, "--reboot")
+	inv := testutil.TempFile(t, "hosts.yaml", w.OK(t, "adopt", "root@"+w.Servers[0].Addr.String()).Stdout)
+	tally, wr := w.tally(t), w.StartWriter(t)
+	w.OK(t, "restart", "-i", inv, "--yes", "--run", `! pgrep java && `+patch, "--reboot")
 	wantTally(t, tally, "1/1 1/1 1/1")
-	wr.check(t, inv)
-	harness.ExecAll(t, w.hosts(), "[ ! -e /var/lib/zkctl-host ]")
+	w.verify(t, wr, inv)
+	harness.ExecAll(t, w.Servers, "[ ! -e /var/lib/zkctl-host ]")
 }
 
 // TestPausesDuringMaintenance reports the longest pause of clients whose servers stay up. It needs a quiet machine.
 func TestPausesDuringMaintenance(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
 		t.Run(string(flavour), func(t *testing.T) {
 			w := boot(t, flavour).scene(t)
 			inv := w.installedWith(t, inventorySpec{fastFailover: true})
 			for _, role := range []string{"a follower", "the leader"} {
-				h := w.leader(t, inv)
+				h := w.Leader(t, inv)
 				if role == "a follower" {
-					h = w.others(h)[0]
+					h = w.Others(h)[0]
 				}
-				writers := lists.Map(w.others(h), func(o *testbed.Host) *writer { return w.startWriterOn(t, []*testbed.Host{o}) })
-				w.ok(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--run", "true", "--reboot")
+				writers := lists.Map(w.Others(h), func(o *testbed.Host) *hostclient.Writer { return w.StartWriter(t, o) })
+				w.OK(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--run", "true", "--reboot")
 				for _, wr := range writers {
 					wr.Halt()
 				}
 				for _, wr := range writers {
-					if wr.check(t, inv); wr.Unknown > 0 {
-						t.Errorf("%d writes got no answer", wr.Unknown)
+					if w.verify(t, wr, inv); wr.Report().Unknown > 0 {
+						t.Errorf("%d writes got no answer", wr.Report().Unknown)
 					}
-					t.Logf("reboot of %s: writes through another server paused for %v", role, wr.Longest.Round(time.Millisecond))
+					t.Logf("reboot of %s: writes through another server paused for %v", role, wr.Report().Longest.Round(time.Millisecond))
 				}
 			}
 		})

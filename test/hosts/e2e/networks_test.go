@@ -14,13 +14,11 @@ import (
 )
 
 func TestNetworks(t *testing.T) {
-	testutil.Long(t, "the smoke test is TestPlain")
 	t.Parallel()
 	need.Program(t, "nft", "nftables")
-	boot(t, testbed.Plain).playBare(t, append([]scene{
+	playBare(t, testbed.Plain, 3, []scene{
 		{name: "rejecting firewall", run: rejectingFirewall},
-		{name: "no IPv6", run: func(t *testing.T, w *world) { w.ok(t, "plan", "-i", w.named(t, "fd00:77::1$i", "10.77.0.1$i")) }},
-	}, underBoth([]scene{
+		{name: "no IPv6", run: func(t *testing.T, w *world) { w.OK(t, "plan", "-i", w.named(t, "fd00:77::1$i", "10.77.0.1$i")) }},
 		{name: "no route", run: noRoute},
 		{name: "other firewalls", run: otherFirewalls},
 		{name: "firewall after the check", run: firewallAfterCheck},
@@ -30,7 +28,7 @@ func TestNetworks(t *testing.T) {
 		{name: "no IPv4 route", run: noIPv4Route},
 		{name: "several addresses", run: severalAddresses},
 		{name: "without bash", run: withoutBash},
-	})...))
+	})
 }
 
 // filter gives hosts a rule of nftables for incoming packets, until the test ends.
@@ -43,16 +41,16 @@ func filter(t *testing.T, hosts []*testbed.Host, rule string) {
 // named returns an inventory in which host $i has the name node$i, with these addresses.
 func (w *world) named(t *testing.T, addresses ...string) string {
 	t.Helper()
-	harness.ExecAll(t, w.hosts(), `for i in 1 2 3; do for a in `+strings.Join(addresses, " ")+`; do echo "$a node$i"; done; done >>/etc/hosts`)
-	undo(t, w.hosts(), `rest=$(grep -v ' node.$' /etc/hosts); echo "$rest" >/etc/hosts`)
-	text := regexp.MustCompile(`address: (10.77.0.1(.))`).ReplaceAllString(inventorySpec{}.text(w.hosts()), "address: node$2, ssh: {address: $1}")
+	harness.ExecAll(t, w.Servers, `for i in 1 2 3; do for a in `+strings.Join(addresses, " ")+`; do echo "$a node$i"; done; done >>/etc/hosts`)
+	undo(t, w.Servers, `rest=$(grep -v ' node.$' /etc/hosts); echo "$rest" >/etc/hosts`)
+	text := regexp.MustCompile(`address: (10.77.0.1(.))`).ReplaceAllString(inventorySpec{}.text(w.Servers), "address: node$2, ssh: {address: $1}")
 	return testutil.TempFile(t, "hosts.yaml", text)
 }
 
 // addAddress gives host $i another address, until the test ends.
 func (w *world) addAddress(t *testing.T, address string) {
 	t.Helper()
-	for i, h := range w.hosts() {
+	for i, h := range w.Servers {
 		execIn(t, h, fmt.Sprintf("i=%d; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=0 net.ipv6.conf.eth0.accept_dad=0; ip addr add %s dev eth0", i+1, address))
 		undo(t, []*testbed.Host{h}, fmt.Sprintf("i=%d; ip addr del %s dev eth0; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1", i+1, address))
 	}
@@ -60,8 +58,8 @@ func (w *world) addAddress(t *testing.T, address string) {
 
 // A reset by the firewall looks like a port on which nothing listens yet.
 func rejectingFirewall(t *testing.T, w *world) {
-	filter(t, w.hosts()[1:2], "ip saddr 10.77.0.13 tcp dport 3888 reject with tcp reset; tcp dport 2181 reject with tcp reset")
-	out := w.exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).all()
+	filter(t, w.Servers[1:2], "ip saddr 10.77.0.13 tcp dport 3888 reject with tcp reset; tcp dport 2181 reject with tcp reset")
+	out := w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All()
 	says(t, out, "port 3888 of h2 (10.77.0.12) is not reachable from h3: a firewall rejects", "port 3888 from 10.77.0.13 in the firewall of h2",
 		"client port 2181 of h2 (10.77.0.12) is not reachable from h1 and h3")
 	saysNot(t, out, "2888", "of h1", "of h3")
@@ -70,17 +68,17 @@ func rejectingFirewall(t *testing.T, w *world) {
 func otherFirewalls(t *testing.T, w *world) {
 	for _, verdict := range []string{"reject", "reject with icmpx admin-prohibited", "drop"} {
 		t.Run(verdict, func(t *testing.T) {
-			filter(t, w.hosts()[:1], "tcp dport { 2888, 3888 } "+verdict)
-			says(t, w.exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).all(),
+			filter(t, w.Servers[:1], "tcp dport { 2888, 3888 } "+verdict)
+			says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All(),
 				"ports 2888 and 3888 of h1 (10.77.0.11) are not reachable from h2 and h3", "from 10.77.0.12 and 10.77.0.13 in the firewall of h1")
 		})
 	}
 }
 
 func noRoute(t *testing.T, w *world) {
-	execIn(t, w.hosts()[0], "ip route add unreachable 10.77.0.12")
-	undo(t, w.hosts()[:1], "ip route del unreachable 10.77.0.12")
-	out := w.exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).all()
+	execIn(t, w.Servers[0], "ip route add unreachable 10.77.0.12")
+	undo(t, w.Servers[:1], "ip route del unreachable 10.77.0.12")
+	out := w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All()
 	says(t, out, "from h1: there is no route to 10.77.0.12", "from h2: h1 has no route back", "add the route on h1")
 	saysNot(t, out, "in the firewall")
 }
@@ -88,36 +86,36 @@ func noRoute(t *testing.T, w *world) {
 // start has no check of the network, so it shows what install does about a firewall that the check has missed.
 func firewallAfterCheck(t *testing.T, w *world) {
 	inv := w.installed(t)
-	w.ok(t, "stop", "-i", inv, "--yes")
-	filter(t, w.hosts(), "tcp dport { 2888, 3888 } reject with tcp reset")
-	r := w.exits(t, 1, "start", "-i", inv, "--yes", "--timeout", "2m")
-	says(t, r.all(), "3888 of h1 (10.77.0.11) are not reachable from h2 and h3: a firewall rejects", "from 10.77.0.12 and 10.77.0.13 in the firewall of h1")
-	if r.took > time.Minute {
-		t.Errorf("it took %v", r.took)
+	w.OK(t, "stop", "-i", inv, "--yes")
+	filter(t, w.Servers, "tcp dport { 2888, 3888 } reject with tcp reset")
+	r := w.Exits(t, 1, "start", "-i", inv, "--yes", "--timeout", "2m")
+	says(t, r.All(), "3888 of h1 (10.77.0.11) are not reachable from h2 and h3: a firewall rejects", "from 10.77.0.12 and 10.77.0.13 in the firewall of h1")
+	if r.Took > time.Minute {
+		t.Errorf("it took %v", r.Took)
 	}
 }
 
 // The firewalls admit only what the ensemble has needed so far.
 func firewallAndChanges(t *testing.T, w *world) {
-	filter(t, w.hosts()[:2], "ip saddr { 10.77.0.11, 10.77.0.12 } tcp dport { 2888, 3888 } accept; tcp dport 2800-3999 reject with tcp reset")
+	filter(t, w.Servers[:2], "ip saddr { 10.77.0.11, 10.77.0.12 } tcp dport { 2888, 3888 } accept; tcp dport 2800-3999 reject with tcp reset")
 	two := func(extra string) string {
-		return testutil.TempFile(t, "hosts.yaml", inventorySpec{extra: extra}.text(w.hosts()[:2]))
+		return testutil.TempFile(t, "hosts.yaml", inventorySpec{extra: extra}.text(w.Servers[:2]))
 	}
-	w.ok(t, "install", "-i", two(""), "--yes")
-	says(t, w.exits(t, 1, "plan", "-i", two("ports: {election: 3889}")).all(), "port 3889 of h1 (10.77.0.11) is not reachable from h2")
-	says(t, w.exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).all(), "ports 2888 and 3888 of h2 (10.77.0.12) are not reachable from h3")
+	w.OK(t, "install", "-i", two(""), "--yes")
+	says(t, w.Exits(t, 1, "plan", "-i", two("ports: {election: 3889}")).All(), "port 3889 of h1 (10.77.0.11) is not reachable from h2")
+	says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All(), "ports 2888 and 3888 of h2 (10.77.0.12) are not reachable from h3")
 }
 
 // The commands that the check prints open the ports.
 func realUFW(t *testing.T, w *world) {
 	need.Program(t, "ufw", "ufw")
-	h, inv := w.hosts()[0], w.inventory(t, inventorySpec{})
-	undo(t, w.hosts()[:1], "ufw --force reset; nft flush ruleset")
+	h, inv := w.Servers[0], w.inventory(t, inventorySpec{})
+	undo(t, w.Servers[:1], "ufw --force reset; nft flush ruleset")
 	execIn(t, h, "sed -i s/^IPV6=yes/IPV6=no/ /etc/default/ufw; ufw logging off; ufw default reject; ufw allow 22/tcp; ufw reject 2888/tcp; ufw reject 2181/tcp; ufw --force enable")
-	for _, command := range regexp.MustCompile(`run as root on h1: (.*)`).FindAllStringSubmatch(w.exits(t, 1, "plan", "-i", inv).all(), -1) {
+	for _, command := range regexp.MustCompile(`run as root on h1: (.*)`).FindAllStringSubmatch(w.Exits(t, 1, "plan", "-i", inv).All(), -1) {
 		execIn(t, h, command[1])
 	}
-	saysNot(t, w.ok(t, "install", "-i", inv, "--yes").all(), "not reachable")
+	saysNot(t, w.OK(t, "install", "-i", inv, "--yes").All(), "not reachable")
 	if rules := execIn(t, h, "ufw status"); regexp.MustCompile(`888/tcp +ALLOW +Anywhere`).MatchString(rules) {
 		t.Errorf("the ports between the servers are open to all:\n%s", rules)
 	}
@@ -126,26 +124,26 @@ func realUFW(t *testing.T, w *world) {
 // The operator's machine does not know the names, so doctor lets the hosts try each other's client ports.
 func droppedIPv6(t *testing.T, w *world) {
 	w.addAddress(t, "fd00:77::1$i/64")
-	filter(t, w.hosts(), "meta nfproto ipv6 meta l4proto tcp drop")
+	filter(t, w.Servers, "meta nfproto ipv6 meta l4proto tcp drop")
 	inv := w.named(t, "fd00:77::1$i", "10.77.0.1$i")
-	saysNot(t, w.ok(t, "install", "-i", inv, "--yes").all(), "not reachable", "every address")
-	saysNot(t, w.zkctl(t, "doctor", "-i", inv).all(), "clients-shut-out")
+	saysNot(t, w.OK(t, "install", "-i", inv, "--yes").All(), "not reachable", "every address")
+	saysNot(t, w.Zkctl(t, "doctor", "-i", inv).All(), "clients-shut-out")
 }
 
 func noIPv4Route(t *testing.T, w *world) {
 	w.addAddress(t, "fd00:77::1$i/64")
 	w.addAddress(t, "10.88.0.1$i/32")
-	says(t, w.ok(t, "install", "-i", w.named(t, "10.88.0.1$i", "fd00:77::1$i"), "--yes").all(), "listens on every address")
+	says(t, w.OK(t, "install", "-i", w.named(t, "10.88.0.1$i", "fd00:77::1$i"), "--yes").All(), "listens on every address")
 }
 
 func severalAddresses(t *testing.T, w *world) {
 	w.addAddress(t, "10.88.0.1$i/32")
-	w.ok(t, "install", "-i", w.named(t, "10.88.0.1$i", "10.77.0.1$i"), "--yes")
+	w.OK(t, "install", "-i", w.named(t, "10.88.0.1$i", "10.77.0.1$i"), "--yes")
 }
 
 func withoutBash(t *testing.T, w *world) {
 	need.Program(t, "busybox", "busybox")
-	harness.ExecAll(t, w.hosts(), `shell=$(getent passwd root | cut -d: -f7); echo "$shell" >/root/shell; usermod -s /bin/sh root; mv /usr/bin/bash /usr/bin/bash.off`)
-	undo(t, w.hosts(), `mv /usr/bin/bash.off /usr/bin/bash; usermod -s "$(cat /root/shell)" root`)
+	harness.ExecAll(t, w.Servers, `shell=$(getent passwd root | cut -d: -f7); echo "$shell" >/root/shell; usermod -s /bin/sh root; mv /usr/bin/bash /usr/bin/bash.off`)
+	undo(t, w.Servers, `mv /usr/bin/bash.off /usr/bin/bash; usermod -s "$(cat /root/shell)" root`)
 	rejectingFirewall(t, w)
 }

@@ -16,27 +16,27 @@ import (
 // statusWords runs the commands that an on-call operator uses.
 func statusWords(t *testing.T, w *world) {
 	inv := w.installed(t)
-	leader := w.leader(t, inv)
-	r := w.ok(t, "status", "-i", inv)
-	for _, h := range w.hosts() {
-		says(t, r.stdout, h.Name, h.Addr.String())
+	leader := w.Leader(t, inv)
+	r := w.OK(t, "status", "-i", inv)
+	for _, h := range w.Servers {
+		says(t, r.Stdout, h.Name, h.Addr.String())
 	}
-	says(t, r.stdout, "leader", "follower")
+	says(t, r.Stdout, "leader", "follower")
 	var servers []string
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		servers = append(servers, h.Addr.String()+":2181")
 	}
-	w.ok(t, "status", "--servers", strings.Join(servers, ","))
+	w.OK(t, "status", "--servers", strings.Join(servers, ","))
 
-	says(t, w.ok(t, "leader", "-i", inv).stdout, leader.Name, leader.Addr.String()+":2181")
-	says(t, w.ok(t, "leader", "--servers", strings.Join(servers, ",")).stdout, leader.Addr.String()+":2181")
+	says(t, w.OK(t, "leader", "-i", inv).Stdout, leader.Name, leader.Addr.String()+":2181")
+	says(t, w.OK(t, "leader", "--servers", strings.Join(servers, ",")).Stdout, leader.Addr.String()+":2181")
 
-	r = w.ok(t, "4lw", "-i", inv, "srvr")
-	says(t, r.stdout, "Zookeeper version:", "Mode: leader", "Mode: follower")
-	if r = w.ok(t, "4lw", "--servers", servers[0], "ruok"); strings.TrimSpace(r.stdout) != "imok" {
-		t.Errorf("ruok: %q", r.stdout)
+	r = w.OK(t, "4lw", "-i", inv, "srvr")
+	says(t, r.Stdout, "Zookeeper version:", "Mode: leader", "Mode: follower")
+	if r = w.OK(t, "4lw", "--servers", servers[0], "ruok"); strings.TrimSpace(r.Stdout) != "imok" {
+		t.Errorf("ruok: %q", r.Stdout)
 	}
-	says(t, w.ok(t, "4lw", "-i", inv, "mntr").stdout, "zk_server_state\tleader", "zk_synced_followers\t2")
+	says(t, w.OK(t, "4lw", "-i", inv, "mntr").Stdout, "zk_server_state\tleader", "zk_synced_followers\t2")
 	w.checkWatches(t, inv)
 	w.checkDegraded(t, inv, servers)
 }
@@ -44,34 +44,34 @@ func statusWords(t *testing.T, w *world) {
 // checkWatches lists a watch. The default whitelist hides it, so zkctl asks the AdminServers over SSH.
 func (w *world) checkWatches(t *testing.T, inv string) {
 	t.Helper()
-	conn, _ := w.connect(t, w.hosts())
+	conn, _ := w.Connect(t, w.Servers)
 	defer conn.Close()
 	_, _, _, err := conn.ChildrenW("/zookeeper")
 	must(t, err)
-	says(t, w.ok(t, "watches", "-i", inv, "/zookeeper").stdout, fmt.Sprintf("0x%x", conn.SessionID()), "children")
+	says(t, w.OK(t, "watches", "-i", inv, "/zookeeper").Stdout, fmt.Sprintf("0x%x", conn.SessionID()), "children")
 }
 
 // checkDegraded disconnects servers and checks the output of status and leader.
 func (w *world) checkDegraded(t *testing.T, inv string, servers []string) {
 	t.Helper()
-	follower := w.others(w.leader(t, inv))[0]
+	follower := w.Others(w.Leader(t, inv))[0]
 	must(t, follower.Unplug(t.Context()))
 	r := w.degraded(t, "status", inv)
-	says(t, r.stdout, follower.Name, "unreachable")
+	says(t, r.Stdout, follower.Name, "unreachable")
 	w.degraded(t, "leader", inv)
-	must(t, w.others(follower)[1].Unplug(t.Context()))
+	must(t, w.Others(follower)[1].Unplug(t.Context()))
 	eventually(t, "a minority to say so", func() error {
-		if r := w.zkctl(t, "status", "-i", inv, "--timeout", "1s"); r.code != 4 {
-			return fmt.Errorf("exit status %d:\n%s", r.code, r.all())
+		if r := w.Zkctl(t, "status", "-i", inv, "--timeout", "1s"); r.Code != 4 {
+			return fmt.Errorf("exit status %d:\n%s", r.Code, r.All())
 		}
 		return nil
 	})
-	w.exits(t, 4, "leader", "-i", inv, "--timeout", "1s")
-	w.exits(t, 1, "4lw", "--timeout", "1s", "-i", inv, "ruok")
-	must(t, w.tb.Heal(t.Context()))
-	w.healthy(t, inv)
-	w.exits(t, 2, "status", "--no-such-flag")
-	w.exits(t, 2, "statsu")
+	w.Exits(t, 4, "leader", "-i", inv, "--timeout", "1s")
+	w.Exits(t, 1, "4lw", "--timeout", "1s", "-i", inv, "ruok")
+	must(t, w.Heal(t.Context()))
+	w.Healthy(t, inv)
+	w.Exits(t, 2, "status", "--no-such-flag")
+	w.Exits(t, 2, "statsu")
 }
 
 // purgeAndSchedule creates old files and purges them by hand, by the schedule
@@ -81,27 +81,27 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	// With snapCount 100, a snapshot is due after 200 transactions.
 	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, schedule: "03:30"}`})
 	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 2d, schedule: "03:30"}`})
-	w.ok(t, "install", "-i", history, "--yes")
-	w.healthy(t, inv)
-	conn, _ := w.connect(t, w.hosts())
+	w.OK(t, "install", "-i", history, "--yes")
+	w.Healthy(t, inv)
+	conn, _ := w.Connect(t, w.Servers)
 	write := func(path string) {
 		gozk.Create(t, conn, path, "", 0)
 	}
-	for n := 0; snapshots(t, w.hosts()[0]) <= 5; n++ {
+	for n := 0; snapshots(t, w.Servers[0]) <= 5; n++ {
 		write(fmt.Sprintf("/p%06d", n))
 	}
 	conn.Close()
 
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	w.runSchedule(t, h)
-	w.ok(t, "purge", "-i", history)
+	w.OK(t, "purge", "-i", history)
 	if n := snapshots(t, h); n <= 5 {
 		t.Errorf("%d snapshots are left in spite of keepFor", n)
 	}
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 	before := fingerprint(t, h)
-	r := w.ok(t, "purge", "-i", inv, "--dry-run")
-	says(t, r.all(), "h1", "h2", "h3", "would purge", "KiB")
+	r := w.OK(t, "purge", "-i", inv, "--dry-run")
+	says(t, r.All(), "h1", "h2", "h3", "would purge", "KiB")
 	says(t, execIn(t, h, hostBinary+" purge --config /etc/zkctl/zoo.cfg --dry-run"), "/version-2/snapshot.", "bytes")
 	sameHosts(t, "purge --dry-run", before, fingerprint(t, h))
 	w.runSchedule(t, h)
@@ -111,13 +111,13 @@ func purgeAndSchedule(t *testing.T, w *world) {
 		}
 		return nil
 	})
-	w.ok(t, "purge", "-i", inv, "--keep", "3")
-	for _, h := range w.hosts() {
+	w.OK(t, "purge", "-i", inv, "--keep", "3")
+	for _, h := range w.Servers {
 		if n := snapshots(t, h); n != 3 {
 			t.Errorf("%s: %d snapshots after the purge", h.Name, n)
 		}
 	}
-	w.exits(t, 2, "purge", "-i", inv, "--keep", "2")
+	w.Exits(t, 2, "purge", "-i", inv, "--keep", "2")
 	w.purgeWhileDiskFills(t, h)
 	w.survivesPurge(t, inv)
 }
@@ -130,7 +130,7 @@ func (w *world) purgeWhileDiskFills(t *testing.T, h *testbed.Host) {
 	before := strings.Fields(execIn(t, h, "echo "+versions+"/snapshot.*"))
 	execIn(t, h, `set -- $(df -B1 --output=used,avail /var/lib | tail -n 1); fallocate -l $(($2 - ($1 + $2) / 10)) `+filler)
 	defer execIn(t, h, "rm "+filler)
-	conn, _ := w.connect(t, w.hosts())
+	conn, _ := w.Connect(t, w.Servers)
 	defer conn.Close()
 	eventually(t, "a purge ahead of the schedule", func() error {
 		for range 50 {
@@ -178,10 +178,10 @@ func (w *world) runSchedule(t *testing.T, h *testbed.Host) {
 // survivesPurge restarts a server with the files that the purge left.
 func (w *world) survivesPurge(t *testing.T, inv string) {
 	t.Helper()
-	h := w.others(w.leader(t, inv))[0]
-	w.ok(t, "restart", "-i", inv, "--only", h.Name, "--yes")
-	w.healthy(t, inv)
-	conn, _ := w.connect(t, []*testbed.Host{h})
+	h := w.Others(w.Leader(t, inv))[0]
+	w.OK(t, "restart", "-i", inv, "--only", h.Name, "--yes")
+	w.Healthy(t, inv)
+	conn, _ := w.Connect(t, []*testbed.Host{h})
 	if ok, _, err := conn.Exists("/p000000"); err != nil || !ok {
 		t.Errorf("the first znode: %v, %v", ok, err)
 	}
@@ -190,11 +190,11 @@ func (w *world) survivesPurge(t *testing.T, inv string) {
 // loginProfile logs in to a host and uses zkctl there.
 func loginProfile(t *testing.T, w *world) {
 	w.installed(t)
-	h := w.hosts()[1]
+	h := w.Servers[1]
 	for _, words := range []string{"zkctl version", "zkctl server status", "zkctl status --servers 127.0.0.1", "ls $ZOOCFGDIR/$ZOOCFG"} {
-		cmd := w.tb.SSH(t.Context(), testbed.SudoUser, h, "bash", "-lc", "'"+words+"'")
+		cmd := w.SSH(t.Context(), testbed.SudoUser, h, "bash", "-lc", "'"+words+"'")
 		out, err := cmd.CombinedOutput()
-		w.log.Printf("%s at a login: %v\n%s", words, err, out)
+		w.Log.Printf("%s at a login: %v\n%s", words, err, out)
 		var exit *exec.ExitError
 		if err != nil && !(strings.Contains(words, "zkctl status") && errors.As(err, &exit) && exit.ExitCode() == 3) {
 			t.Errorf("%s at a login: %v\n%s", words, err, out)
@@ -205,7 +205,7 @@ func loginProfile(t *testing.T, w *world) {
 // logFiles checks that the server has exactly one log.
 func logFiles(t *testing.T, w *world) {
 	w.installed(t)
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		says(t, execIn(t, h, `cat /var/log/zkctl/zookeeper.log`), "level=INFO")
 		if got := execIn(t, h, `stat -c %U /var/log/zkctl/zookeeper.log`); got != "zookeeper" {
 			t.Errorf("%s: the log belongs to %q", h.Name, got)

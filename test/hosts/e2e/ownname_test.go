@@ -16,8 +16,8 @@ import (
 // must allow access to them.
 func ownName(t *testing.T, w *world) {
 	w.bare(t)
-	text := inventorySpec{config: []string{"java.security.auth.login.config: /home/ops/jaas.conf", "audit.enable: true", "auditlog.file: /srv/audit/zk.log"}}.text(w.hosts())
-	for _, h := range w.hosts() {
+	text := inventorySpec{config: []string{"java.security.auth.login.config: /home/ops/jaas.conf", "audit.enable: true", "auditlog.file: /srv/audit/zk.log"}}.text(w.Servers)
+	for _, h := range w.Servers {
 		text = strings.Replace(text, fmt.Sprintf("address: %s}", h.Addr), fmt.Sprintf("address: %s, ssh: {address: %s}}", h.Name, h.Addr), 1)
 		execIn(t, h, `cp /etc/hosts /etc/hosts.before && sed -i "s/^.* $1\$/127.0.1.1 $1/" /etc/hosts && mkdir -p /home/ops &&
 echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };' >/home/ops/jaas.conf`, h.Name)
@@ -25,13 +25,13 @@ echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_
 	}
 	inv := testutil.TempFile(t, "hosts.yaml", text)
 
-	r := w.ok(t, "install", "-i", inv, "--yes", "--diff")
-	says(t, r.stdout, "h1 resolves to 127.0.1.1 on this host", "+quorumListenOnAllIPs=true", "HEALTHY")
-	t.Logf("installing on three bare hosts took %v", r.took.Round(time.Millisecond))
+	r := w.OK(t, "install", "-i", inv, "--yes", "--diff")
+	says(t, r.Stdout, "h1 resolves to 127.0.1.1 on this host", "+quorumListenOnAllIPs=true", "HEALTHY")
+	t.Logf("installing on three bare hosts took %v", r.Took.Round(time.Millisecond))
 	w.each(t, func(h *testbed.Host) error {
 		_, err := h.Exec(t.Context(), "grep", "operation=serverStart.*result=success", "/srv/audit/zk.log")
 		return err
 	})
-	says(t, w.ok(t, "install", "-i", inv, "--yes").stdout, "nothing to do")
-	w.ok(t, "uninstall", "-i", inv, "--delete-data", "--yes")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
+	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }

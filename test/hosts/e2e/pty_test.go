@@ -1,30 +1,24 @@
 package e2e
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"fmt"
+	"io"
 	"os"
-	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/pty"
 )
 
 // terminal is a pseudo terminal on which zkctl runs and the test types.
 type terminal struct {
-	w      *world
-	cmd    *exec.Cmd
+	cmd    *fixture.Cmd
 	master *os.File
 	ended  chan struct{} // closed at the end of the output
-
-	mu   sync.Mutex
-	text bytes.Buffer
-	read int // length of the text that expect has passed
+	read   int           // length of the text that expect has passed
 }
 
 // terminal starts zkctl on a terminal.
@@ -33,24 +27,13 @@ func (w *world) terminal(t *testing.T, args ...string) *terminal {
 	master, slave, err := pty.Open()
 	must(t, err)
 	defer slave.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	t.Cleanup(cancel)
-	s := &terminal{w: w, cmd: w.command(ctx, args...), master: master, ended: make(chan struct{})}
+	s := &terminal{cmd: w.Command(t, fixture.Line(args...)), master: master, ended: make(chan struct{})}
 	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = slave, slave, slave
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	must(t, s.cmd.Start())
+	s.cmd.Start(t)
 	go func() {
 		defer close(s.ended)
-		buf := make([]byte, 4096)
-		for {
-			n, err := master.Read(buf)
-			s.mu.Lock()
-			s.text.Write(buf[:n])
-			s.mu.Unlock()
-			if err != nil { // EIO: the other end is closed
-				return
-			}
-		}
+		_, _ = io.Copy(s.cmd.Screen(), master) // it ends with EIO when the other end is closed
 	}()
 	t.Cleanup(func() {
 		_ = s.cmd.Process.Kill()
@@ -60,21 +43,15 @@ func (w *world) terminal(t *testing.T, args ...string) *terminal {
 	return s
 }
 
-func (s *terminal) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
-}
+func (s *terminal) String() string { return s.cmd.Text() }
 
 // expect waits until zkctl prints word after the previously expected text.
 func (s *terminal) expect(t *testing.T, word string) {
 	t.Helper()
 	eventually(t, fmt.Sprintf("zkctl to print %q", word), func() error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		at := bytes.Index(s.text.Bytes()[s.read:], []byte(word))
+		at := strings.Index(s.String()[s.read:], word)
 		if at < 0 {
-			return fmt.Errorf("it printed\n%s", s.text.String())
+			return fmt.Errorf("it printed\n%s", s)
 		}
 		s.read += at + len(word)
 		return nil
@@ -92,15 +69,12 @@ func (s *terminal) send(t *testing.T, line string) {
 // typed must not appear in it.
 func (s *terminal) end(t *testing.T, code int, secrets ...string) string {
 	t.Helper()
-	err := s.cmd.Wait()
-	<-s.ended
-	text := s.String()
-	s.w.log.Printf("on a terminal: %v: %v\n%s", s.cmd.Args, err, text)
-	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
+	select {
+	case <-s.ended:
+	case <-time.After(fixture.Patience): // Wait reports it
 	}
-	if got := s.cmd.ProcessState.ExitCode(); got != code {
+	got, text := s.cmd.Wait(t).Code, s.String()
+	if got != code {
 		t.Fatalf("exit status %d, want %d\n%s", got, code, text)
 	}
 	for _, secret := range secrets {

@@ -17,19 +17,19 @@ import (
 // restoreOnRebuiltHosts restores one backup twice, each time on hosts that have lost everything. Lock tokens grow, and a
 // kazoo client that runs all the time gets a new session.
 func restoreOnRebuiltHosts(t *testing.T, w *world) {
-	hosts, dir := w.hosts()[:3], t.TempDir()
+	hosts, dir := w.Servers[:3], t.TempDir()
 	text := inventorySpec{}.text(hosts)
 	inv := w.installText(t, text)
 	next := w.kazoo(t, hosts)
 	last := max(next("zxid"), w.lockToken(t, hosts))
-	w.ok(t, "backup", "-i", inv, "--to", dir) // with the session of the client
+	w.OK(t, "backup", "-i", inv, "--to", dir) // with the session of the client
 	files := testutil.Glob(t, filepath.Join(dir, "*.tar.gz"), 0)
 	for range 2 {
-		w.ok(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
+		w.OK(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
 		w.bare(t)
-		r := w.ok(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
-		first, _, _ := strings.Cut(r.stdout, "\n")
+		r := w.OK(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
+		first, _, _ := strings.Cut(r.Stdout, "\n")
 		token := w.lockToken(t, hosts)
 		if token <= last {
 			t.Fatalf("lock token %#x after %#x", token, last)
@@ -43,12 +43,12 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	}
 
 	// The session is in the backup and alive, but its later ephemeral znodes are not.
-	w.ok(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
+	w.OK(t, "backup", "-i", inv, "--to", dir, "--keep", "1")
 	files = testutil.Glob(t, filepath.Join(dir, "*.tar.gz"), 0)
 	if len(files) != 2 {
 		t.Fatalf("--keep 1 must keep the backup of the former installation too: %q", files)
 	}
-	saysNot(t, w.ok(t, "restore", "-i", inv, "--yes", files[1]).stdout, "another ensemble")
+	saysNot(t, w.OK(t, "restore", "-i", inv, "--yes", files[1]).Stdout, "another ensemble")
 	next("state LOST")
 	next("zxid")
 }
@@ -56,8 +56,8 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 // lockToken takes a lock and returns its token.
 func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 	t.Helper()
-	r := w.ok(t, "lock", "/lock", "--servers", strings.Join(hostclient.Addresses(hosts), ","), "--", "sh", "-c", "echo $ZKCTL_LOCK_TOKEN")
-	token, err := strconv.ParseInt(strings.TrimSpace(r.stdout), 10, 64)
+	r := w.OK(t, "lock", "/lock", "--servers", strings.Join(hostclient.Addresses(hosts), ","), "--", "sh", "-c", "echo $ZKCTL_LOCK_TOKEN")
+	token, err := strconv.ParseInt(strings.TrimSpace(r.Stdout), 10, 64)
 	must(t, err)
 	return token
 }
@@ -66,7 +66,7 @@ func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix string) int64) {
 	t.Helper()
 	python := need.Python(t, "kazoo", "python3-kazoo")
-	cmd := w.tb.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", strings.Join(hostclient.Addresses(hosts), ","))
+	cmd := w.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", strings.Join(hostclient.Addresses(hosts), ","))
 	in, out := testutil.StartPiped(t, cmd)
 	t.Cleanup(func() {
 		_ = in.Close()
@@ -75,7 +75,7 @@ func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix str
 	lines := make(chan string, 1000)
 	go func() {
 		for s := bufio.NewScanner(out); s.Scan(); {
-			w.log.Printf("kazoo: %s", s.Text())
+			w.Log.Printf("kazoo: %s", s.Text())
 			lines <- s.Text()
 		}
 	}()

@@ -11,15 +11,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestLostHosts covers the loss of most hosts, and of all of them.
 func TestLostHosts(t *testing.T) {
-	testutil.Long(t, "it needs five hosts")
 	t.Parallel()
-	bootHosts(t, testbed.Plain, 5).playBare(t, []scene{
+	playBare(t, testbed.Plain, 5, []scene{
 		{name: "restore on rebuilt hosts", run: restoreOnRebuiltHosts},
 		{name: "one of three", run: recoverOneOfThree},
 		{name: "two of five", run: recoverTwoOfFive},
@@ -31,7 +29,7 @@ func TestLostHosts(t *testing.T) {
 func (w *world) installText(t *testing.T, text string) string {
 	t.Helper()
 	inv := testutil.TempFile(t, "hosts.yaml", text)
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 	return inv
 }
 
@@ -48,7 +46,7 @@ func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
 	}
 	routes := func(verb string) { // they spare each command its time limit for a connection
 		for _, h := range hosts {
-			must(t, w.tb.Controller().Command(context.Background(), "ip", "route", verb, "unreachable", h.Addr.String()).Run())
+			must(t, w.Controller().Command(context.Background(), "ip", "route", verb, "unreachable", h.Addr.String()).Run())
 		}
 	}
 	routes("add")
@@ -67,20 +65,20 @@ func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
 
 // recoverOneOfThree: the survivor serves alone. The other two return, and stop serving. New hosts make it an ensemble again.
 func recoverOneOfThree(t *testing.T, w *world) {
-	h := w.hosts()
+	h := w.Servers
 	inv := w.installText(t, inventorySpec{}.text(h[:3]))
 	k := w.keep(t, h[:1])
-	says(t, w.exits(t, 1, "recover", "-i", inv, "--yes").all(), "there is nothing to recover")
-	w.ok(t, "stop", "-i", inv, "--yes")
-	says(t, w.exits(t, 1, "recover", "-i", inv, "--yes").all(), "a quorum has its data", "zkctl start")
-	w.ok(t, "start", "-i", inv)
-	w.ok(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "there is nothing to recover")
+	w.OK(t, "stop", "-i", inv, "--yes")
+	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "a quorum has its data", "zkctl start")
+	w.OK(t, "start", "-i", inv)
+	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	w.later(t)
 	before := w.lockToken(t, h[1:3])
 	back := w.lose(t, h[1], h[2])
 
-	says(t, w.zkctl(t, "doctor", "-i", inv).all(), "zkctl recover -i")
-	says(t, w.exits(t, 1, "remove", "h2", "-i", inv, "--yes").all(), "zkctl recover")
+	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "zkctl recover -i")
+	says(t, w.Exits(t, 1, "remove", "h2", "-i", inv, "--yes").All(), "zkctl recover")
 	term := w.terminal(t, "recover", "-i", inv)
 	term.expect(t, "type the ensemble's name (e2e)")
 	term.send(t, "e2e")
@@ -94,7 +92,7 @@ func recoverOneOfThree(t *testing.T, w *world) {
 	back()
 	w.areGivenUp(t, h[1:3])
 	must(t, os.WriteFile(inv, []byte(inventorySpec{}.text([]*testbed.Host{h[0], h[3], h[4]})), 0o600))
-	w.ok(t, "install", "-i", inv, "--yes")
+	w.OK(t, "install", "-i", inv, "--yes")
 	k.check(t, inv, []*testbed.Host{h[0], h[3], h[4]})
 }
 
@@ -102,7 +100,7 @@ func (w *world) areGivenUp(t *testing.T, hosts []*testbed.Host) {
 	t.Helper()
 	for _, h := range hosts {
 		eventually(t, h.Name+" knows that it is given up", func() error {
-			if out := w.zkctl(t, "status", "--servers", h.Addr.String()).all(); !strings.Contains(out, "given-up") {
+			if out := w.Zkctl(t, "status", "--servers", h.Addr.String()).All(); !strings.Contains(out, "given-up") {
 				return errors.New(out)
 			}
 			return nil
@@ -112,7 +110,7 @@ func (w *world) areGivenUp(t *testing.T, hosts []*testbed.Host) {
 
 func (w *world) createOn(t *testing.T, hosts []*testbed.Host, path string) {
 	t.Helper()
-	conn, _ := w.connect(t, hosts)
+	conn, _ := w.Connect(t, hosts)
 	defer conn.Close()
 	new(kept).create(t, conn, path)
 }
@@ -120,11 +118,10 @@ func (w *world) createOn(t *testing.T, hosts []*testbed.Host, path string) {
 // recoverTwoOfFive: with reconfigEnabled, the second survivor has more in its log than the first one. The recovery is killed
 // after each step. The lost hosts return, and serve until they are told.
 func recoverTwoOfFive(t *testing.T, w *world) {
-	sample.Omit(t)
-	h := w.hosts()
+	h := w.Servers
 	inv := w.installText(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}}.text(h))
 	w.createOn(t, h[:1], "/first")
-	w.ok(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	k := w.keep(t, h[1:2])
 	back := w.lose(t, h[2:]...)
 
@@ -132,7 +129,7 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 		Source  string
 		Servers []struct{ Name, Fate string }
 	}
-	must(t, json.Unmarshal([]byte(w.ok(t, "recover", "-i", inv, "--dry-run", "-o", "json").stdout), &plan))
+	must(t, json.Unmarshal([]byte(w.OK(t, "recover", "-i", inv, "--dry-run", "-o", "json").Stdout), &plan))
 	if got := fmt.Sprint(plan); got != "{h2 [{h1 copies} {h2 source} {h3 lost} {h4 lost} {h5 lost}]}" {
 		t.Errorf("the plan is %s", got)
 	}
@@ -144,7 +141,7 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 		must(t, term.cmd.Process.Kill())
 		term.end(t, -1)
 	}
-	w.ok(t, "recover", "-i", inv, "--yes", "--break-lock")
+	w.OK(t, "recover", "-i", inv, "--yes", "--break-lock")
 	k.check(t, inv, h[:2])
 
 	for _, survivor := range h[:2] { // so the lost hosts get no notice yet
@@ -156,32 +153,32 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 		must(t, survivor.Plug(t.Context()))
 	}
 	w.areGivenUp(t, h[2:])
-	w.ok(t, "restart", "-i", inv, "--yes") // an election
+	w.OK(t, "restart", "-i", inv, "--yes") // an election
 	k.check(t, inv, h[:2])
 	w.hasNot(t, h[:2], "/among-themselves")
-	says(t, w.ok(t, "plan", "-i", inv).stdout, "nothing to do")
+	says(t, w.OK(t, "plan", "-i", inv).Stdout, "nothing to do")
 }
 
 // recoverFromObserver: one voter is lost, another one has lost its data, and the third one everything. The observer has the
 // only copy.
 func recoverFromObserver(t *testing.T, w *world) {
-	h := w.hosts()
+	h := w.Servers
 	text := strings.Replace(inventorySpec{}.text(h[:4]), "name: h4,", "name: h4, role: observer,", 1)
 	inv := w.installText(t, text)
 	k := w.keep(t, h[3:4])
-	w.ok(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
+	w.OK(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
 	w.lose(t, h[0])
 	execIn(t, h[1], "rm -rf /var/lib/zkctl/*/version-2; /etc/init.d/zkctl-h2 start")
 	execIn(t, h[2], "rm -rf /etc/zkctl /var/lib/zkctl* /etc/init.d/zkctl-* "+hostBinary)
 
-	says(t, w.ok(t, "recover", "-i", inv, "--yes").stdout, "h4  SOURCE", "becomes a voter", "h2  copies    has no data")
+	says(t, w.OK(t, "recover", "-i", inv, "--yes").Stdout, "h4  SOURCE", "becomes a voter", "h2  copies    has no data")
 	k.check(t, inv, h[1:4])
 	saysNot(t, readText(t, inv), "h1", "observer")
 
 	// As if the run had ended before it changed the inventory.
 	pid, want := serverRun(t, h[3]), readText(t, inv)
 	must(t, os.WriteFile(inv, []byte(text), 0o600))
-	says(t, w.ok(t, "recover", "-i", inv, "--yes").stdout, "already serves")
+	says(t, w.OK(t, "recover", "-i", inv, "--yes").Stdout, "already serves")
 	if got := readText(t, inv); got != want || serverRun(t, h[3]) != pid {
 		t.Errorf("h4 was restarted, or the inventory is\n%s", got)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/need"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A desk is an ensemble on this machine whose inventory a test rewrites.
@@ -32,7 +31,7 @@ func newDesk(t *testing.T, servers int) *desk {
 	need.Integration(t)
 	user := newLocalUser(t)
 	d := &desk{t: t, dir: user.home, file: filepath.Join(t.TempDir(), "hosts.yaml")}
-	d.exits = func(code int, args ...string) string { t.Helper(); return user.exits(t, code, args...).all() }
+	d.exits = func(code int, args ...string) string { t.Helper(); return user.exits(t, code, args...).All() }
 	d.try = func(args ...string) string {
 		env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + d.dir}
 		return cli.Zkctl{Path: filepath.Join(d.dir, "bin/zkctl"), Env: env, Timeout: time.Minute}.Try(t, args...).Out
@@ -174,9 +173,6 @@ func TestHostsReturnWithoutWrites(t *testing.T) {
 func TestHostsReturnWithReconfig(t *testing.T) {
 	for name, alone := range map[string]string{"standalone": "true", "leader": "false"} {
 		t.Run(name, func(t *testing.T) {
-			if alone == "true" {
-				sample.Omit(t)
-			}
 			keys := "  reconfigEnabled: true\n  standaloneEnabled: " + alone + "\n" + deskLogins
 			d := deskWithLogins(t, 3, keys)
 			d.server("stop", 2, 3)
@@ -212,7 +208,6 @@ func TestRemovedHostIsAddedAgain(t *testing.T) {
 }
 
 func TestRepairRevertedMachines(t *testing.T) {
-	sample.Omit(t)
 	d := installedDesk(t, 3, "")
 	d.run(0, "znode create /a kept")
 	inEach := func(id int, script string) {
@@ -337,7 +332,6 @@ func TestDoctorAfterPartialRuns(t *testing.T) {
 
 // The older release has no logins with addauth.
 func TestRollbackLocksNobodyOut(t *testing.T) {
-	sample.Omit(t)
 	d := newDesk(t, 1)
 	d.write("", "")
 	must(t, os.WriteFile(d.file, []byte(strings.Replace(readText(t, d.file), "  fastFailover: false\n", "", 1)), 0o600))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -34,7 +35,7 @@ func installLocally(t *testing.T, more string) *localEnsemble {
 }
 
 // exits runs zkctl with the inventory. It must exit with status code.
-func (e *localEnsemble) exits(t *testing.T, code int, args ...string) result {
+func (e *localEnsemble) exits(t *testing.T, code int, args ...string) fixture.Result {
 	t.Helper()
 	return e.localUser.exits(t, code, append(args, "-i", "hosts.yaml")...)
 }
@@ -92,23 +93,23 @@ QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required user
 	} {
 		e.edit(t, c.edits...)
 		r := e.exits(t, 1, "install", "--yes", "--timeout", "8s")
-		says(t, r.all(), c.want, "its former files were put back, and it was started again")
+		says(t, r.All(), c.want, "its former files were put back, and it was started again")
 		if now := e.configs(t); now != before {
 			t.Fatalf("%s: the hosts have\n%s", c.name, now)
 		}
 		e.edit(t)
 		e.awaitStatus(t, "HEALTHY", 1)
 	}
-	says(t, e.exits(t, 0, "install", "--yes").stdout, "nothing to do")
+	says(t, e.exits(t, 0, "install", "--yes").Stdout, "nothing to do")
 	e.edit(t, "\npaths:\n", "\npaths:\n  dataLogDir: ~/moved/{name}\n")
 	e.exits(t, 0, "install", "--yes")
-	says(t, e.exits(t, 0, "znode", "get", "/kept").stdout, "value")
+	says(t, e.exits(t, 0, "znode", "get", "/kept").Stdout, "value")
 
 	// Nothing restarts while a server could not start again, and install repairs that.
 	file := e.conf("zk2", "zoo.cfg")
 	must(t, os.WriteFile(file, append(testutil.ReadFile(t, file), "tickTime=soon\n"...), 0o644))
 	for _, command := range [][]string{{"restart"}, {"leader", "move"}, {"remove", "zk3"}} {
-		says(t, e.exits(t, 1, append(command, "--yes")...).stderr, "might not form again", "zk2: ", "tickTime", "zkctl install")
+		says(t, e.exits(t, 1, append(command, "--yes")...).Stderr, "might not form again", "zk2: ", "tickTime", "zkctl install")
 	}
 	e.exits(t, 0, "install", "--yes")
 	e.exits(t, 0, "leader", "move", "--yes")
@@ -119,23 +120,23 @@ func shutOutClients(t *testing.T, w *world) {
 	inv := w.installed(t)
 	const files = "cat /etc/zkctl/zoo.cfg /etc/systemd/system/zkctl-* /etc/init.d/zkctl-* 2>/dev/null; ls /etc/rc?.d /etc/systemd/system/*.wants 2>/dev/null; :"
 	var before []string
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		before = append(before, execIn(t, h, files))
 	}
 	bad := w.inventory(t, inventorySpec{config: []string{"clientPortAddress: 127.0.0.1"}, extra: "service: {maxOpenFiles: 4000}"})
 	renamed := testutil.TempFile(t, "hosts.yaml", strings.ReplaceAll(string(testutil.ReadFile(t, bad)), "{name: h", "{name: other"))
 	for _, file := range []string{bad, renamed} {
-		r := w.exits(t, 1, "install", "-i", file, "--yes")
-		says(t, r.all(), "clients cannot connect", "clientPortAddress=127.0.0.1", "put back, and it was started again and serves")
-		saysNot(t, r.all(), "HEALTHY")
-		for i, h := range w.hosts() {
+		r := w.Exits(t, 1, "install", "-i", file, "--yes")
+		says(t, r.All(), "clients cannot connect", "clientPortAddress=127.0.0.1", "put back, and it was started again and serves")
+		saysNot(t, r.All(), "HEALTHY")
+		for i, h := range w.Servers {
 			if now := execIn(t, h, files); now != before[i] {
 				t.Errorf("%s has\n%s\nand had\n%s", h.Name, now, before[i])
 			}
 		}
-		w.healthy(t, inv)
+		w.Healthy(t, inv)
 	}
-	says(t, w.ok(t, "install", "-i", inv).stdout, "nothing to do")
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 }
 
 // reissued returns a key store with the same key and names, whose certificate is valid between two times.
@@ -181,11 +182,11 @@ func TestUnusableCertificates(t *testing.T) {
 			must(t, os.Remove(c.file))
 		}
 		status, move := e.exits(t, 3, "tls", "status"), e.exits(t, 1, "leader", "move", "--yes")
-		if !strings.Contains(status.stdout, "CANNOT BE USED") {
-			t.Errorf("%s:\n%s", c.name, status.stdout)
+		if !strings.Contains(status.Stdout, "CANNOT BE USED") {
+			t.Errorf("%s:\n%s", c.name, status.Stdout)
 		}
-		says(t, move.stderr, "might not form again", "zk2", "zkctl tls rotate")
-		says(t, e.exits(t, 0, "tls", "rotate", "--due", "--dry-run").stdout, "zk2")
+		says(t, move.Stderr, "might not form again", "zk2", "zkctl tls rotate")
+		says(t, e.exits(t, 0, "tls", "rotate", "--due", "--dry-run").Stdout, "zk2")
 		must(t, os.WriteFile(c.file, was, 0o600))
 	}
 
@@ -193,12 +194,12 @@ func TestUnusableCertificates(t *testing.T) {
 		must(t, os.WriteFile(store(server), e.reissued(t, testutil.ReadFile(t, store(server)), now.AddDate(-1, 0, 0), now.Add(-time.Hour)), 0o600))
 	}
 	e.awaitStatus(t, " expired on ", 3)
-	says(t, e.exits(t, 3, "status").stdout, "DEGRADED", "zkctl tls rotate")
+	says(t, e.exits(t, 3, "status").Stdout, "DEGRADED", "zkctl tls rotate")
 	for _, command := range [][]string{{"leader", "move"}, {"restart"}, {"remove", "zk3"}, {"tls", "disable"}} {
-		says(t, e.exits(t, 1, append(command, "--yes")...).stderr, "might not form again", " expired on ", "zkctl tls rotate")
+		says(t, e.exits(t, 1, append(command, "--yes")...).Stderr, "might not form again", " expired on ", "zkctl tls rotate")
 	}
 	e.edit(t, "tickTime: 500", "tickTime: 500\n  maxClientCnxns: 70") // install renews the certificates, and then restarts the servers
-	says(t, e.exits(t, 0, "install", "--yes").stdout, "HEALTHY")
+	says(t, e.exits(t, 0, "install", "--yes").Stdout, "HEALTHY")
 
 	must(t, os.WriteFile(store("zk2"), good[:len(good)/2], 0o600))
 	must(t, os.WriteFile(trust, other.CertPEM(), 0o644))
@@ -210,5 +211,5 @@ func TestUnusableCertificates(t *testing.T) {
 	must(t, os.Rename(filepath.Join(e.home, ".zkctl/local/zk1"), filepath.Join(t.TempDir(), "moved")))
 	e.awaitStatus(t, "files-gone (error)", 1)
 	e.exits(t, 0, "restart", "--rescue", "--yes")
-	says(t, e.exits(t, 0, "install", "--yes").stdout, "nothing to do")
+	says(t, e.exits(t, 0, "install", "--yes").Stdout, "nothing to do")
 }

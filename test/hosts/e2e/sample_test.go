@@ -1,29 +1,27 @@
 package e2e
 
-import "testing"
+import (
+	"slices"
+	"testing"
 
-// standIns returns the scenes that run only under -both, each with the test that covers its feature in the sample.
-func standIns() map[string]string {
-	return map[string]string{
-		"TestDoctor":                         "test/hosts/findings",
-		"TestLostHosts/observer":             "TestLostHosts/one_of_three",
-		"TestPlain/change_members":           "TestReconfig of pkg/install",
-		"TestPlain/cut_off_a_follower":       "TestPlain/cut_off_the_leader",
-		"TestPlain/power_cut_during_install": "TestSystemd/interrupted_install",
-		"TestPlain/purge":                    "TestSystemd/purge",
-		"TestReplace/fixed_members":          "TestIdentity/outdated_inventory",
-		"TestSystemd/clients_shut_out":       "TestFailedRollPutsServerBack",
-		"TestSystemd/move_data":              "TestDataMove of pkg/install",
-		"TestSystemd/reboot":                 "TestSystemd/power_cut",
-		"TestSystemd/scheduled_backups":      "TestPlain/scheduled_backups",
-		"TestSystemd/upgrade":                "TestFirstVersion of test/hosts/operations",
-	}
-}
+	"github.com/zkctl/zkctl/test/sample"
+)
 
-// skipOutsideSample skips a scene that has a stand-in.
-func skipOutsideSample(t *testing.T) {
+// sampled marks a test or a scene as a case. Most are left to the samples.
+func sampled(t *testing.T) {
 	t.Helper()
-	if other := standIns()[t.Name()]; other != "" && !*both {
-		t.Skipf("not in the sample, which has %s: run make e2e, or add -both", other)
+	always := []string{
+		"TestPlain/install", "TestPlain/status", "TestPlain/kill_the_leader", "TestPlain/backup", "TestPlain/undo", "TestPlain/documentation",
+		"TestSystemd/install", "TestSystemd/install_again", "TestSystemd/rolling_change", "TestSystemd/uninstall",
+		"TestLostHosts/one_of_three", "TestLocalDemo", "TestInventoryFaults", "TestInventorySources", "TestInitSecure",
+	}
+	long := []string{
+		"TestMaintenance/systemd/interrupted", "TestMaintenance/plain/interrupted", "TestNetworks/ufw", "TestSSHAlone",
+		"TestToolSets/uutils_beside_GNU", "TestToolSets/sudo-rs_with_a_password",
+	}
+	if slices.Contains(long, t.Name()) {
+		sample.Long(t)
+	} else {
+		sample.Case(t, slices.Contains(always, t.Name()))
 	}
 }

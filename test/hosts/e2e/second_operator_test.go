@@ -9,13 +9,11 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/test/kdc"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An operator who has only the inventory repairs an ensemble with logins, ACLs, and no port without TLS.
 func TestSecondOperator(t *testing.T) {
-	sample.Omit(t)
 	for clientAuth, lacks := range map[string][]string{"want": {"hosts-tls"}, "need": {"hosts-tls/ca.key", "hosts-tls/operator.pem"}} {
 		t.Run(clientAuth, func(t *testing.T) {
 			t.Parallel()
@@ -59,31 +57,29 @@ func TestSecondOperator(t *testing.T) {
 
 // Such an operator also gives the place of a dead host to a new machine.
 func TestSecondOperatorReplacesMachine(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	w := bootHosts(t, testbed.Plain, 4).scene(t)
-	hosts, own, copied := w.hosts(), filepath.Join(t.TempDir(), "hosts.yaml"), filepath.Join(t.TempDir(), "hosts.yaml")
+	hosts, own, copied := w.Servers, filepath.Join(t.TempDir(), "hosts.yaml"), filepath.Join(t.TempDir(), "hosts.yaml")
 	spec := inventorySpec{ssh: "user: root, connectTimeout: 5s", extra: "tls: {managed: true}\n" + deskLogins}
 	for _, file := range []string{own, copied} {
 		must(t, os.WriteFile(file, []byte(spec.text(hosts[:3])), 0o600))
 	}
 	writePasswords(t, own, "1", "admin", "app")
-	w.ok(t, "install", "-i", own, "--yes")
-	w.ok(t, "znode", "create", "/a", "kept", "-i", own)
-	w.ok(t, "stop", "--only", hosts[2].Name, "-i", own, "--yes")
+	w.OK(t, "install", "-i", own, "--yes")
+	w.OK(t, "znode", "create", "/a", "kept", "-i", own)
+	w.OK(t, "stop", "--only", hosts[2].Name, "-i", own, "--yes")
 	must(t, hosts[2].Unplug(t.Context()))
 
 	spare := hosts[3].Addr.String()
 	replace := []string{"replace", hosts[2].Name, "--address", spare, "-i", copied, "--yes"}
 	add := "tls rotate --authority --only " + hosts[0].Name + "," + hosts[1].Name
-	says(t, w.exits(t, 1, replace...).stderr, add)
-	w.ok(t, append(strings.Fields(add), "-i", copied, "--yes")...)
-	says(t, w.ok(t, replace...).all(), "the new authority signs", "3 of 3 servers serve")
-	says(t, w.ok(t, "znode", "get", "/a", "--servers", spare).stdout, "kept")
+	says(t, w.Exits(t, 1, replace...).Stderr, add)
+	w.OK(t, append(strings.Fields(add), "-i", copied, "--yes")...)
+	says(t, w.OK(t, replace...).All(), "the new authority signs", "3 of 3 servers serve")
+	says(t, w.OK(t, "znode", "get", "/a", "--servers", spare).Stdout, "kept")
 }
 
 func TestKeytabIsTriedBeforeRestarts(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	const principal = "zookeeper/127.0.0.1"
 	d, k := newDesk(t, 3), kdc.Start(t, kdc.Options{})
@@ -107,7 +103,6 @@ func TestKeytabIsTriedBeforeRestarts(t *testing.T) {
 }
 
 func TestDoctorFindsRemovedPasswords(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	d := newDesk(t, 1)
 	d.write(deskLogins, "")

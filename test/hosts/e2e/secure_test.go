@@ -35,13 +35,13 @@ func TestSecureOnly(t *testing.T) {
 	inv := secureInventory(t)
 	d.uninstallAtEnd(t, "-i", inv)
 	r := d.exits(t, 0, "install", "-i", inv, "--yes")
-	if table := r.stdout[strings.LastIndex(r.stdout, "HOST"):]; strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 {
+	if table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]; strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 {
 		t.Errorf("it does not end with the status of three servers:\n%s", table)
 	}
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").stdout, "nothing to do")
-	says(t, d.exits(t, 0, "status", "-i", inv).stdout, "leader", "follower")
+	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").Stdout, "nothing to do")
+	says(t, d.exits(t, 0, "status", "-i", inv).Stdout, "leader", "follower")
 	d.exits(t, 0, "leader", "-i", inv)
-	says(t, d.exits(t, 0, "4lw", "-i", inv, "srvr").stdout, "Mode: leader")
+	says(t, d.exits(t, 0, "4lw", "-i", inv, "srvr").Stdout, "Mode: leader")
 	d.exits(t, 0, "purge", "-i", inv, "--dry-run")
 	d.exits(t, 0, "restart", "-i", inv, "--yes")
 	d.exits(t, 0, "uninstall", "-i", inv, "--delete-data", "--yes")

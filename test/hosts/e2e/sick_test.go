@@ -4,14 +4,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestSickHosts covers hosts that answer, but cannot write to their disks.
 func TestSickHosts(t *testing.T) {
-	testutil.Long(t, "it needs five hosts")
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
@@ -25,11 +22,8 @@ func TestSickHosts(t *testing.T) {
 		{"hung without systemd", testbed.Plain, "has not answered", (*testbed.Host).FreezeDisk},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if c.name != "read-only" {
-				sample.Omit(t)
-			}
 			w := bootHosts(t, c.flavour, 5).scene(t)
-			h := w.hosts()
+			h := w.Servers
 			inv := w.installText(t, inventorySpec{}.text(h[:4]))
 			k := w.keep(t, h[:4])
 			t.Cleanup(func() { w.each(t, (*testbed.Host).ThawDisk) })
@@ -44,19 +38,19 @@ func TestSickHosts(t *testing.T) {
 			}
 
 			must(t, c.infect(h[3]))
-			says(t, w.exits(t, 1, "replace", "h4", "-i", inv, "--yes").all(), c.says, "--address")
-			says(t, w.ok(t, "remove", "h4", "-i", inv, "--yes").all(), c.says, "h4 stays installed")
+			says(t, w.Exits(t, 1, "replace", "h4", "-i", inv, "--yes").All(), c.says, "--address")
+			says(t, w.OK(t, "remove", "h4", "-i", inv, "--yes").All(), c.says, "h4 stays installed")
 			stopped(h[3])
 			k.check(t, inv, h[:3])
 
 			must(t, c.infect(h[0]))
-			says(t, w.ok(t, "replace", "h1", "--address", h[4].Addr.String(), "-i", inv, "--yes").all(), c.says, "h1 stays installed")
+			says(t, w.OK(t, "replace", "h1", "--address", h[4].Addr.String(), "-i", inv, "--yes").All(), c.says, "h1 stays installed")
 			stopped(h[0])
 			k.check(t, inv, []*testbed.Host{h[4], h[1], h[2]})
 
 			must(t, c.infect(h[1]))
-			if r := w.zkctl(t, "stop", "--only", "h2", "-i", inv, "--yes"); r.code != 0 && !strings.HasPrefix(c.name, "hung") {
-				t.Errorf("zkctl stop has exit status %d:\n%s", r.code, r.all())
+			if r := w.Zkctl(t, "stop", "--only", "h2", "-i", inv, "--yes"); r.Code != 0 && !strings.HasPrefix(c.name, "hung") {
+				t.Errorf("zkctl stop has exit status %d:\n%s", r.Code, r.All())
 			}
 			stopped(h[1])
 			k.on(t, h[2])

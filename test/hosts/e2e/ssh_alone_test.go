@@ -11,7 +11,6 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -49,8 +48,8 @@ func forbidForwarding(t *testing.T, hosts []*testbed.Host) {
 func (w *world) with(t *testing.T, name, inventory string, env ...string) *world {
 	t.Helper()
 	s := *w
-	must(t, os.WriteFile(filepath.Join(w.dir, name), []byte(inventory), 0o600))
-	s.env = append(env, "ZKCTL_INVENTORY="+name, "EDITOR=true")
+	must(t, os.WriteFile(filepath.Join(w.Dir, name), []byte(inventory), 0o600))
+	s.Env = append(env, "ZKCTL_INVENTORY="+name, "EDITOR=true")
 	return &s
 }
 
@@ -58,7 +57,7 @@ func (w *world) with(t *testing.T, name, inventory string, env ...string) *world
 func TestSSHAlone(t *testing.T) {
 	t.Parallel()
 	w := bootHosts(t, testbed.Plain, 4).scene(t)
-	hosts, jump := w.hosts()[:3], fmt.Sprintf("user: root, bastions: [root@%s]", w.hosts()[3].Addr)
+	hosts, jump := w.Servers[:3], fmt.Sprintf("user: root, bastions: [root@%s]", w.Servers[3].Addr)
 	spec := inventorySpec{ssh: jump, config: []string{"reconfigEnabled: true"},
 		extra: "auth: {required: true, superUser: admin, users: [{name: admin, password: {file: admin}}]}"}
 	named := spec.text(nil)
@@ -67,26 +66,21 @@ func TestSSHAlone(t *testing.T) {
 		harness.ExecAll(t, hosts, fmt.Sprintf("echo %s %s.test >>/etc/hosts", h.Addr, h.Name))
 	}
 	w = w.with(t, "hosts.yaml", named)
-	writePasswords(t, filepath.Join(w.dir, "hosts.yaml"), "1", "admin", "template")
-	must(t, os.Mkdir(filepath.Join(w.dir, "backups"), 0o700))
-	w.ok(t, "install", "--yes")
+	writePasswords(t, filepath.Join(w.Dir, "hosts.yaml"), "1", "admin", "template")
+	must(t, os.Mkdir(filepath.Join(w.Dir, "backups"), 0o700))
+	w.OK(t, "install", "--yes")
 	w.types(t, dailyCommands()...)
 
 	t.Run("clients are shut out", func(t *testing.T) {
 		firewall(t, hosts[:1], "to all")
 		w.types(t, sshCommand{line: "status", says: "answers only on its own host", status: 3})
-		if sample.All() {
-			w.types(t, sshCommand{line: "doctor", says: "h1: clients-shut-out", status: 3})
-		}
+		w.types(t, sshCommand{line: "doctor", says: "h1: clients-shut-out", status: 3})
 	})
-	if !sample.All() {
-		return
-	}
 	reads := []sshCommand{{line: "status", says: "asked on their hosts"}, {line: "znode get /a", says: "first"}}
 	t.Run("dropped", func(t *testing.T) {
 		firewall(t, hosts, toOperator)
 		w.with(t, "dropped.yaml", spec.text(hosts)).types(t, reads...)
-		w.with(t, "dropped.yaml", spec.text(hosts), "ZKCTL_ROUTE=network").exits(t, 4, "status", "--timeout", "1s")
+		w.with(t, "dropped.yaml", spec.text(hosts), "ZKCTL_ROUTE=network").Exits(t, 4, "status", "--timeout", "1s")
 	})
 	t.Run("rejected", func(t *testing.T) {
 		for _, h := range hosts { // the controller takes the address, so that it refuses its own connections
@@ -102,14 +96,14 @@ func TestSSHAlone(t *testing.T) {
 	})
 	t.Run("no forwarding", func(t *testing.T) {
 		forbidForwarding(t, hosts)
-		w.ok(t, "znode", "delete", "/a")
+		w.OK(t, "znode", "delete", "/a")
 		w.types(t, dailyCommands()...)
-		w.ok(t, "restart", "--yes")
+		w.OK(t, "restart", "--yes")
 		s := w.with(t, "sudo.yaml", strings.Replace(named, "user: root", "user: "+testbed.SudoPasswordUser, 1)).terminal(t, "doctor", "--same-password")
 		s.expect(t, testbed.SudoPasswordUser)
 		s.send(t, testbed.SudoPasswordPassword)
 		s.expect(t, "the client port of h3 is not reachable from here") // the relay also works under sudo with a password
-		_ = s.cmd.Wait()                                                // the elections of the restart may be a finding
+		s.cmd.Wait(t)                                                   // the elections of the restart may be a finding
 		eventually(t, "the relays to end", func() error {
 			_, err := hosts[0].Exec(t.Context(), "sh", "-c", `! grep -sa '/dev/tc[p]' /proc/[0-9]*/cmdline`)
 			return err
@@ -122,7 +116,7 @@ func TestSSHAlone(t *testing.T) {
 
 func (w *world) onController(t *testing.T, line string) {
 	t.Helper()
-	testutil.Run(t, w.tb.Controller().Command(t.Context(), strings.Fields(line)...))
+	testutil.Run(t, w.Controller().Command(t.Context(), strings.Fields(line)...))
 }
 
 // passwordOnlyIfShutOut has a user who needs a password for SSH. One silent server is reported without a login.
@@ -140,18 +134,17 @@ func passwordOnlyIfShutOut(t *testing.T, w *world, hosts []*testbed.Host) {
 
 // The host has no zkctl at first, and its sshd does not forward.
 func TestMigrationOverSSHAlone(t *testing.T) {
-	sample.Omit(t)
 	t.Parallel()
 	jar := need.File(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
 	w := bootHosts(t, testbed.Plain, 1).scene(t)
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `mkdir -p /opt/zk/data; cd /opt/zk
 printf '%s\n' tickTime=2000 dataDir=/opt/zk/data clientPort=2181 admin.enableServer=false >zoo.cfg
 setsid java -Xmx128m -XX:TieredStopAtLevel=1 -cp "$1" org.apache.zookeeper.server.quorum.QuorumPeerMain /opt/zk/zoo.cfg >zookeeper.out 2>&1 </dev/null &`, jar)
 	eventually(t, "Apache ZooKeeper to serve", func() error {
-		return w.command(t.Context(), "status", "--servers", h.Addr.String()).Run()
+		return w.succeeds(t, "status", "--servers", h.Addr.String())
 	})
-	firewall(t, w.hosts(), toOperator)
-	forbidForwarding(t, w.hosts())
-	w.with(t, "hosts.yaml", w.ok(t, "adopt", "root@"+h.Addr.String()).stdout).types(t, migrationCommands()...)
+	firewall(t, w.Servers, toOperator)
+	forbidForwarding(t, w.Servers)
+	w.with(t, "hosts.yaml", w.OK(t, "adopt", "root@"+h.Addr.String()).Stdout).types(t, migrationCommands()...)
 }

@@ -150,7 +150,7 @@ func TestEveryCommandIsTypedOverSSH(t *testing.T) {
 func (w *world) types(t *testing.T, commands ...sshCommand) {
 	t.Helper()
 	for _, c := range commands {
-		if backups, _ := filepath.Glob(filepath.Join(w.dir, "backups/*")); backups != nil {
+		if backups, _ := filepath.Glob(filepath.Join(w.Dir, "backups/*")); backups != nil {
 			c.line = strings.ReplaceAll(c.line, "{backup}", backups[0])
 		}
 		if c.lasts {
@@ -159,14 +159,14 @@ func (w *world) types(t *testing.T, commands ...sshCommand) {
 				if strings.Contains(s.String(), c.says) {
 					return nil
 				}
-				w.ok(t, "znode", "set", "/a", "first") // a watch needs a change
+				w.OK(t, "znode", "set", "/a", "first") // a watch needs a change
 				return errors.New(s.String())
 			})
 			saysNot(t, s.String(), "try:")
 			must(t, s.cmd.Process.Signal(os.Interrupt))
-			_ = s.cmd.Wait() // some commands die from the signal
-		} else if r := w.zkctl(t, strings.Fields(c.line)...); r.code != c.status || !strings.Contains(r.all(), c.says) {
-			t.Errorf("zkctl %s: exit status %d, want %d and %q\n%s", c.line, r.code, c.status, c.says, r.all())
+			s.cmd.Wait(t) // some commands die from the signal
+		} else if r := w.Zkctl(t, strings.Fields(c.line)...); r.Code != c.status || !strings.Contains(r.All(), c.says) {
+			t.Errorf("zkctl %s: exit status %d, want %d and %q\n%s", c.line, r.Code, c.status, c.says, r.All())
 		}
 	}
 }

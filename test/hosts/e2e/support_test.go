@@ -11,7 +11,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/targz"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -29,7 +28,6 @@ func bundled(t *testing.T, archive string) map[string]string {
 
 // TestSupportBundle gives an ensemble every secret that it can have, and looks for each in the bundle.
 func TestSupportBundle(t *testing.T) {
-	testutil.Long(t, "a long test")
 	t.Parallel()
 	w := boot(t, testbed.Systemd).scene(t)
 	inv := w.inventory(t, inventorySpec{config: []string{
@@ -37,8 +35,8 @@ func TestSupportBundle(t *testing.T) {
 		`ssl.keyStore.password: "secret-02 with spaces"`, `ssl.trustStore.password: secret-03`,
 		`ssl.quorum.keyStore.password: secret-04`, `ssl.quorum.trustStore.password: secret-05`,
 	}})
-	w.ok(t, "install", "-i", inv, "--yes")
-	h := w.host(t, "h1")
+	w.OK(t, "install", "-i", inv, "--yes")
+	h := w.Named(t, "h1")
 	execIn(t, h, `cat >/etc/zkctl/java.env <<'X'
 SERVER_JVMFLAGS="-Xmx1g -Dzookeeper.ssl.keyStore.password=\"secret-06 x\" -Dzookeeper.DigestAuthenticationProvider.superDigest=super:E/InIHSb7yEEbrWz8b9l71RjZJU="
 X
@@ -53,14 +51,14 @@ systemctl daemon-reload
 { echo "time=$(date -u +%Y-%m-%dT%H:%M:%S.000Z) level=INFO msg=test password=secret-10 said=secret-01 acl=digest:bob:F/InIHSb7yEEbrWz8b9l71RjZJU=:r"
 cat /etc/zkctl/key.pem; } >>/var/log/zkctl/zookeeper.log`)
 	key := execIn(t, h, `sed -n 2p /etc/zkctl/key.pem`)
-	conn, _ := w.connect(t, w.hosts())
+	conn, _ := w.Connect(t, w.Servers)
 	_, err := conn.Create("/data-is-private", []byte("secret-11"), 0, zk.DigestACL(zk.PermAll, "bob", "secret-12"))
 	must(t, err)
 	conn.Close()
 
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	r := w.ok(t, "support-bundle", "-i", inv, "-o", file)
-	says(t, r.stdout, "findings, status, events, configuration, logs, four-letter words of 3 servers")
+	r := w.OK(t, "support-bundle", "-i", inv, "-o", file)
+	says(t, r.Stdout, "findings, status, events, configuration, logs, four-letter words of 3 servers")
 	files := bundled(t, file)
 	for _, name := range []string{"README.txt", "doctor.txt", "doctor.json", "status.txt", "events.txt", "inventory/hosts.yaml", "hosts/h1/zoo.cfg", "hosts/h1/environment.txt",
 		"hosts/h1/service.txt", "hosts/h1/server.log", "hosts/h1/journal.txt", "hosts/h1/files.txt", "hosts/h1/changes.log", "hosts/h1/versions.txt", "hosts/h2/disk.txt", "hosts/h3/words/mntr.txt"} {
@@ -84,16 +82,16 @@ cat /etc/zkctl/key.pem; } >>/var/log/zkctl/zookeeper.log`)
 
 	must(t, h.Unplug(t.Context()))
 	defer func() { must(t, h.Plug(context.Background())) }()
-	again := w.zkctl(t, "support-bundle", "-i", inv, "-o", file)
-	if again.code != 1 || !strings.Contains(again.stderr, "file already exists") {
-		t.Errorf("exit status %d: %s", again.code, again.stderr)
+	again := w.Zkctl(t, "support-bundle", "-i", inv, "-o", file)
+	if again.Code != 1 || !strings.Contains(again.Stderr, "file already exists") {
+		t.Errorf("exit status %d: %s", again.Code, again.Stderr)
 	}
 	must(t, os.Remove(file))
-	part := w.zkctl(t, "support-bundle", "-i", inv, "-o", file, "--no-logs", "--timeout", "1s")
-	if part.code != 3 {
-		t.Errorf("exit status %d: %s", part.code, part.stderr)
+	part := w.Zkctl(t, "support-bundle", "-i", inv, "-o", file, "--no-logs", "--timeout", "1s")
+	if part.Code != 3 {
+		t.Errorf("exit status %d: %s", part.Code, part.Stderr)
 	}
-	says(t, part.stdout, "missing: h1: files of the host")
+	says(t, part.Stdout, "missing: h1: files of the host")
 	files = bundled(t, file)
 	says(t, files["README.txt"], "h1: files of the host: ")
 	if files["hosts/h2/zoo.cfg"] == "" || files["hosts/h2/server.log"] != "" || files["hosts/h1/zoo.cfg"] != "" {

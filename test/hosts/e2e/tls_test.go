@@ -6,68 +6,63 @@ import (
 	"testing"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/jute"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestManagedTLS switches TLS on while a client writes, with an interruption
 // halfway. Then it renews the certificates and their authority, and goes back.
 func TestManagedTLS(t *testing.T) {
-	testutil.Long(t, "a long scene")
 	t.Parallel()
 	w := boot(t, testbed.Plain).scene(t)
 	inv := w.installed(t)
-	if !w.admitsPlain(t, w.leader(t, inv)) {
+	if !w.admitsPlain(t, w.Leader(t, inv)) {
 		t.Fatal("without TLS, the leader does not answer an observer")
 	}
-	wr := w.startWriter(t)
-	session := wr.Conn.SessionID()
+	wr := w.StartWriter(t)
 
-	cmd := w.command(t.Context(), "tls", "enable", "-i", inv, "--yes")
+	cmd := w.Command(t, fixture.Line("tls", "enable", "-i", inv, "--yes")).Start(t)
 	go w.when(t, func() bool { return w.has(t, "h2", "grep -q sslQuorum=true /etc/zkctl/zoo.cfg") }, func() { _ = cmd.Process.Signal(syscall.SIGINT) })
-	r := w.run(t, cmd, "tls enable, interrupted")
-	if r.code != 1 {
-		t.Errorf("exit status %d", r.code)
+	r := cmd.Wait(t)
+	if r.Code != 1 {
+		t.Errorf("exit status %d", r.Code)
 	}
-	says(t, r.all(), "not done", "run the command again")
+	says(t, r.All(), "not done", "run the command again")
 	wr.Progress(t)
-	w.exits(t, 3, "tls", "status", "-i", inv)
-	r = w.ok(t, "tls", "enable", "-i", inv, "--yes")
-	t.Logf("the rest of the switch took %v", r.took.Round(time.Millisecond))
-	saysNot(t, w.ok(t, "tls", "status", "-i", inv).stdout, "plain", "both")
-	says(t, w.ok(t, "install", "-i", inv).stdout, "nothing to do")
-	if w.admitsPlain(t, w.leader(t, inv)) {
+	w.Exits(t, 3, "tls", "status", "-i", inv)
+	r = w.OK(t, "tls", "enable", "-i", inv, "--yes")
+	t.Logf("the rest of the switch took %v", r.Took.Round(time.Millisecond))
+	saysNot(t, w.OK(t, "tls", "status", "-i", inv).Stdout, "plain", "both")
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
+	if w.admitsPlain(t, w.Leader(t, inv)) {
 		t.Error("the leader answers an observer without TLS")
 	}
-	says(t, w.ok(t, "status", "-i", inv, "--tls").stdout, ":2281", "HEALTHY")
-	for _, h := range w.hosts() {
+	says(t, w.OK(t, "status", "-i", inv, "--tls").Stdout, ":2281", "HEALTHY")
+	for _, h := range w.Servers {
 		if modes := execIn(t, h, "cd /etc/zkctl/managed-tls && stat -c '%a %U' . server.pem"); modes != "700 zookeeper\n600 zookeeper" {
 			t.Errorf("%s: modes and owners: %s", h.Name, modes)
 		}
 	}
 
-	says(t, w.ok(t, "tls", "rotate", "-i", inv, "--due").stdout, "nothing to do")
+	says(t, w.OK(t, "tls", "rotate", "-i", inv, "--due").Stdout, "nothing to do")
 	before := w.pids(t)
-	w.ok(t, "tls", "rotate", "-i", inv, "--yes")
+	w.OK(t, "tls", "rotate", "-i", inv, "--yes")
 	w.wantPIDs(t, before)
 	for _, step := range [][]string{nil, {"--switch"}, {"--finish"}} {
-		says(t, w.ok(t, append([]string{"tls", "rotate", "--authority", "-i", inv, "--yes"}, step...)...).stdout, "next: ")
+		says(t, w.OK(t, append([]string{"tls", "rotate", "--authority", "-i", inv, "--yes"}, step...)...).Stdout, "next: ")
 	}
-	w.ok(t, "tls", "status", "-i", inv)
-	w.ok(t, "restart", "-i", inv, "--yes", "--only", w.others(w.leader(t, inv))[0].Name) // it connects with its new certificate
-	w.healthy(t, inv)
+	w.OK(t, "tls", "status", "-i", inv)
+	w.OK(t, "restart", "-i", inv, "--yes", "--only", w.Others(w.Leader(t, inv))[0].Name) // it connects with its new certificate
+	w.Healthy(t, inv)
 
-	w.ok(t, "tls", "disable", "-i", inv, "--yes")
-	if !w.admitsPlain(t, w.leader(t, inv)) {
+	w.OK(t, "tls", "disable", "-i", inv, "--yes")
+	if !w.admitsPlain(t, w.Leader(t, inv)) {
 		t.Error("without TLS again, the leader does not answer an observer")
 	}
-	if now := wr.Conn.SessionID(); now != session {
-		t.Errorf("the client had session %#x and has %#x", session, now)
-	}
-	wr.check(t, inv)
-	if wr.Longest > sessionTimeout {
-		t.Errorf("no write was acknowledged for %v", wr.Longest)
+	w.verify(t, wr, inv)
+	if wr.Report().Longest > sessionTimeout {
+		t.Errorf("no write was acknowledged for %v", wr.Report().Longest)
 	}
 	w.tidy(t)
 }
@@ -78,7 +73,7 @@ func (w *world) admitsPlain(t *testing.T, leader *testbed.Host) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	conn, err := w.tb.Controller().Dial(ctx, "tcp", leader.Addr.String()+":2888")
+	conn, err := w.Controller().Dial(ctx, "tcp", leader.Addr.String()+":2888")
 	must(t, err)
 	defer conn.Close()
 	must(t, conn.SetDeadline(time.Now().Add(patience)))

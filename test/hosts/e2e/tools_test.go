@@ -69,11 +69,10 @@ func crate(t *testing.T, name, version, program string, flags ...string) string 
 	return file
 }
 
-// TestToolSets takes an ensemble through its life on hosts with different shells and tools. The sample has the first case.
+// TestToolSets takes an ensemble through its life on hosts with different shells and tools.
 func TestToolSets(t *testing.T) {
-	testutil.Long(t, "a long test")
 	t.Parallel()
-	for i, c := range []struct {
+	for _, c := range []struct {
 		name    string
 		flavour testbed.Flavour
 		user    string
@@ -84,12 +83,9 @@ func TestToolSets(t *testing.T) {
 		{"sudo-rs with a password", testbed.Plain, testbed.SudoPasswordUser, []toolSet{uutilsWithSudoRs}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if i > 0 && !*both {
-				t.Skip("not in the sample: add -both")
-			}
 			w := bootHosts(t, c.flavour, len(c.hosts)).scene(t)
 			for n, set := range c.hosts {
-				set(t, w.hosts()[n])
+				set(t, w.Servers[n])
 			}
 			wholeLife(t, w, c.user)
 		})
@@ -103,7 +99,7 @@ func wholeLife(t *testing.T, w *world, user string) {
 		t.Helper()
 		args = append(args, "-i", inv)
 		if user != testbed.SudoPasswordUser {
-			return w.exits(t, code, args...).all()
+			return w.Exits(t, code, args...).All()
 		}
 		s := w.terminal(t, args...)
 		s.expect(t, "sudo password of "+user)
@@ -115,7 +111,7 @@ func wholeLife(t *testing.T, w *world, user string) {
 	ok("install", "--yes")
 	w.serverOwners(t, user)
 	says(t, ok("plan"), "nothing to do")
-	k, pids := w.keep(t, w.hosts()), w.pids(t)
+	k, pids := w.keep(t, w.Servers), w.pids(t)
 
 	spec.config = []string{"snapCount: 10"}
 	inv = w.inventory(t, spec)
@@ -124,24 +120,24 @@ func wholeLife(t *testing.T, w *world, user string) {
 		t.Error("the change has restarted no server")
 	}
 
-	conn, _ := w.connect(t, w.hosts())
-	for n, h := range w.hosts() {
+	conn, _ := w.Connect(t, w.Servers)
+	for n, h := range w.Servers {
 		for i := 0; snapshots(t, h) <= 3; i++ {
 			gozk.Create(t, conn, fmt.Sprintf("/p%d-%d", n, i), "", 0)
 		}
 	}
 	conn.Close()
 	ok("purge", "--keep", "3")
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		if n := snapshots(t, h); n > 4 { // the end of the session may have caused another one
 			t.Errorf("%s: %d snapshots after the purge", h.Name, n)
 		}
 	}
 
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		dir := t.TempDir()
 		ok("backup", "--to", dir, "--only", h.Name)
-		says(t, w.ok(t, "backup", "verify", testutil.GlobOne(t, filepath.Join(dir, "*"))).stdout, "valid")
+		says(t, w.OK(t, "backup", "verify", testutil.GlobOne(t, filepath.Join(dir, "*"))).Stdout, "valid")
 	}
 
 	says(t, ok("doctor"), "no findings")
@@ -151,13 +147,13 @@ func wholeLife(t *testing.T, w *world, user string) {
 		saysNot(t, name+": "+strings.ToLower(text), "usage:", "invalid option", "unrecognized option", "unexpected argument", "syntax error")
 	}
 
-	next := testutil.WriteFile(t, filepath.Join(w.dir, "next"), string(testutil.ReadFile(t, w.bin))+"next", 0o755)
+	next := testutil.WriteFile(t, filepath.Join(w.Dir, "next"), string(testutil.ReadFile(t, w.Program))+"next", 0o755)
 	ok("upgrade", "--yes", "--binary", next)
-	for _, h := range w.hosts() {
+	for _, h := range w.Servers {
 		says(t, execIn(t, h, `tail -c 4 "/proc/$1/exe"`, serverPID(t, h)), "next")
 	}
-	k.check(t, w.inventory(t, inventorySpec{}), w.hosts())
+	k.check(t, w.inventory(t, inventorySpec{}), w.Servers)
 
 	ok("uninstall", "--yes", "--delete-data")
-	harness.ExecAll(t, w.hosts(), `for f in /etc/zkctl /var/lib/zkctl /usr/local/bin/zkctl* /etc/*.d/zkctl* /etc/systemd/system/zkctl*; do [ ! -e "$f" ] || exit; done`)
+	harness.ExecAll(t, w.Servers, `for f in /etc/zkctl /var/lib/zkctl /usr/local/bin/zkctl* /etc/*.d/zkctl* /etc/systemd/system/zkctl*; do [ ! -e "$f" ] || exit; done`)
 }

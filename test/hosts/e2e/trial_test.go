@@ -14,11 +14,10 @@ import (
 func TestTrials(t *testing.T) {
 	t.Parallel()
 	t.Run("systemd", func(t *testing.T) {
-		bootHosts(t, testbed.Systemd, 1).playBare(t, append([]scene{{name: "below usr", run: jobsBelowUsr}},
-			underBoth([]scene{{name: "faults", run: unitFaults}, {name: "places", run: jobsAnywhere}, {name: "late mount", run: lateMount}})...))
+		playBare(t, testbed.Systemd, 1, []scene{{name: "below usr", run: jobsBelowUsr}, {name: "faults", run: unitFaults}, {name: "places", run: jobsAnywhere}, {name: "late mount", run: lateMount}})
 	})
 	t.Run("cron", func(t *testing.T) {
-		bootHosts(t, testbed.Plain, 1).playBare(t, append([]scene{{name: "faults", run: cronFaults}}, underBoth([]scene{{name: "crontab", run: rootCrontab}})...))
+		playBare(t, testbed.Plain, 1, []scene{{name: "faults", run: cronFaults}, {name: "crontab", run: rootCrontab}})
 	})
 }
 
@@ -31,47 +30,47 @@ func (w *world) withJobs(t *testing.T, paths, dir string) string {
 // dropIn gives a unit of the only host further settings, or takes them away.
 func (w *world) dropIn(t *testing.T, suffix, settings string) {
 	t.Helper()
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `d=/etc/systemd/system/$1.service.d; mkdir -p $d && printf '[Service]\n%s\n' "$2" >$d/test.conf`, "zkctl-"+h.Name+suffix, settings)
 }
 
 // jobsWork starts the units in earnest. Their trials must have left nothing.
 func (w *world) jobsWork(t *testing.T, dir string) {
 	t.Helper()
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `[ -z "$(ls -A "$1")" ] && ! ls /run/lock/copied && ! ls /run/*.trial`, dir)
 	execIn(t, h, `systemctl start $1-purge && systemctl start $1-backup && ls "$2"/*.tar.gz && rm /run/lock/copied`, "zkctl-"+h.Name, dir)
 }
 
 func jobsBelowUsr(t *testing.T, w *world) {
 	const paths, dir = "baseDir: /usr/local/zookeeper", "/usr/local/backups"
-	h, inv := w.hosts()[0], w.withJobs(t, paths, dir)
+	h, inv := w.Servers[0], w.withJobs(t, paths, dir)
 	t.Cleanup(func() { w.removeBelow(t, "/usr/local/zookeeper", dir) })
 	w.dropIn(t, "-backup", "InaccessiblePaths="+dir)
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "try the backup of "+h.Name, "write to "+dir, "sandbox")
-	says(t, w.zkctl(t, "doctor", "-i", inv).all(), "backup-fails", "-backup.service failed")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the backup of "+h.Name, "write to "+dir, "sandbox")
+	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-fails", "-backup.service failed")
 
 	w.dropIn(t, "-backup", "")
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "try the purge and the backup")
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "nothing to do")
-	says(t, w.ok(t, "status", "-i", inv).all(), "last backup: none yet")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "try the purge and the backup")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "nothing to do")
+	says(t, w.OK(t, "status", "-i", inv).All(), "last backup: none yet")
 	w.jobsWork(t, dir)
 
 	execIn(t, h, `sed -i /^ReadWritePaths/d /etc/systemd/system/*-backup.service && systemctl daemon-reload`) // as release 0.4 wrote it
-	says(t, w.zkctl(t, "doctor", "-i", inv).all(), "backup-fails", "read-only", "zkctl install")
+	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-fails", "read-only", "zkctl install")
 }
 
 // removeBelow removes an installation that [world.bare] does not know. It works in a cleanup.
 func (w *world) removeBelow(t *testing.T, dirs ...string) {
 	t.Helper()
-	harness.Logs(w.hosts(), `systemctl stop 'zkctl-*'; rm -rf "$@"`, dirs...)
+	harness.Logs(w.Servers, `systemctl stop 'zkctl-*'; rm -rf "$@"`, dirs...)
 }
 
 func unitFaults(t *testing.T, w *world) {
 	const dir = "/var/backups/faults"
-	h, inv := w.hosts()[0], w.withJobs(t, "", dir)
+	h, inv := w.Servers[0], w.withJobs(t, "", dir)
 	w.dropIn(t, "", "ReadWritePaths=/missing")
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "/missing", "sandbox")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "/missing", "sandbox")
 	w.dropIn(t, "", "")
 	execIn(t, h, "systemctl daemon-reload")
 
@@ -87,24 +86,24 @@ func unitFaults(t *testing.T, w *world) {
 		{"-backup", "InaccessiblePaths=/etc/zkctl/zkctl-backup-copy.sh", "zkctl-backup-copy.sh"},
 	} {
 		w.dropIn(t, c.unit, c.settings)
-		says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "try the "+c.unit[1:]+" of "+h.Name, c.want)
+		says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the "+c.unit[1:]+" of "+h.Name, c.want)
 		w.dropIn(t, c.unit, "")
 		pids = cmp.Or(pids, w.pids(t))
 	}
 
 	w.dropIn(t, "-backup", "ExecStartPre=/bin/sleep 100")
 	execIn(t, h, "systemctl daemon-reload && systemctl start --no-block zkctl-$1-backup", h.Name)
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "the backup was not tried, because it is running")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "the backup was not tried, because it is running")
 	execIn(t, h, "systemctl stop zkctl-$1-backup", h.Name)
 	w.dropIn(t, "-backup", "")
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "try the purge and the backup")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "try the purge and the backup")
 	w.wantPIDs(t, pids)
 	w.jobsWork(t, dir)
 }
 
 // jobsAnywhere installs in places that a sandbox protects or hides, also behind symbolic links.
 func jobsAnywhere(t *testing.T, w *world) {
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `mkdir -p /home/data /var/tmp/data /usr/local/data /srv/data && ln -s /home/data /to-home && ln -s var/tmp/data /to-tmp &&
 ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /via-home && chmod 755 /root`)
 	for _, top := range []string{"/etc/zk", "/boot/zk", "/home/zk", "/root/zk", "/run/user/zk", "/tmp/zk", "/var/tmp/zk", "/dev/shm/zk",
@@ -117,8 +116,8 @@ ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /v
 				paths = fmt.Sprintf("confDir: %q", top+"/conf")
 			}
 			inv := w.withJobs(t, paths, top+"/backups")
-			w.ok(t, "install", "-i", inv, "--yes")
-			says(t, w.ok(t, "plan", "-i", inv).all(), "nothing to do")
+			w.OK(t, "install", "-i", inv, "--yes")
+			says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 			w.jobsWork(t, top+"/backups")
 		})
 	}
@@ -126,27 +125,27 @@ ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /v
 
 // lateMount lets the backup start before the disk of its directory is mounted.
 func lateMount(t *testing.T, w *world) {
-	h := w.hosts()[0]
+	h := w.Servers[0]
 	execIn(t, h, `mkdir /late /srv/disk && ln -s /late /to-late && printf '[Mount]\nWhat=/srv/disk\nWhere=/late\nOptions=bind\n' >/etc/systemd/system/late.mount &&
 systemctl start late.mount`)
-	w.ok(t, "install", "-i", w.withJobs(t, "", "/to-late/backups"), "--yes")
+	w.OK(t, "install", "-i", w.withJobs(t, "", "/to-late/backups"), "--yes")
 	execIn(t, h, "systemctl stop late.mount")
 	w.jobsWork(t, "/srv/disk/backups")
 }
 
 func cronFaults(t *testing.T, w *world) {
 	const dir = "/srv/50% backups"
-	h, inv := w.hosts()[0], w.withJobs(t, `logDir: "/var/log/50% zk"`, dir)
+	h, inv := w.Servers[0], w.withJobs(t, `logDir: "/var/log/50% zk"`, dir)
 	execIn(t, h, `mkdir "$1" && touch "$1/foreign"`, dir)
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "try the backup of "+h.Name, "write to "+dir, "permission denied")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the backup of "+h.Name, "write to "+dir, "permission denied")
 	pids := w.pids(t)
 
 	execIn(t, h, `chown zookeeper "$1" && chage -E 1 zookeeper`, dir)
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "has expired", "chage")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "has expired", "chage")
 
 	execIn(t, h, `chage -E -1 zookeeper && chown zookeeper /etc/cron.d/*-purge`)
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "try the start at boot, the purge and the backup")
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "nothing to do")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "try the start at boot, the purge and the backup")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "nothing to do")
 	w.wantPIDs(t, pids)
 	execIn(t, h, `[ "$(ls -A "$1")" = foreign ] && ! ls /run/lock/copied && [ "$(stat -c %U /etc/cron.d/*-purge)" = root ]`, dir)
 }
@@ -154,12 +153,12 @@ func cronFaults(t *testing.T, w *world) {
 // rootCrontab has a host without /etc/cron.d and init scripts, on which the lines use su.
 func rootCrontab(t *testing.T, w *world) {
 	const dir = "/srv/crontab"
-	h, inv := w.hosts()[0], w.withJobs(t, "", dir)
+	h, inv := w.Servers[0], w.withJobs(t, "", dir)
 	execIn(t, h, `rm -r /etc/cron.d "$(command -v update-rc.d)" && mkdir -p /var/log/zkctl/backup.log`)
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "try the backup of "+h.Name, "backup.log")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the backup of "+h.Name, "backup.log")
 	execIn(t, h, "rmdir /var/log/zkctl/backup.log && crontab -l >/tmp/lines && { echo SHELL=/bin/tcsh; cat /tmp/lines; } | crontab -")
-	says(t, w.exits(t, 1, "install", "-i", inv, "--yes").all(), "sets a SHELL")
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "sets a SHELL")
 	execIn(t, h, "crontab /tmp/lines")
-	says(t, w.ok(t, "install", "-i", inv, "--yes").all(), "try the start at boot, the purge and the backup")
+	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "try the start at boot, the purge and the backup")
 	execIn(t, h, `[ -z "$(ls -A "$1")" ] && grep trial: /var/log/zkctl/purge.log`, dir)
 }
