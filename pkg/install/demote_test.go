@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // When a voter becomes an observer, only the change of the leader may interrupt the clients. The others need its vote until
@@ -33,6 +34,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 		{name: "a follower, and all are down meanwhile", leaves: "zk1", of: 4, interrupted: true, action: StopServers},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
+			sample.Case(t, t.Name() == "TestVoterBecomesObserver/the_leader")
 			dir, ports, config := t.TempDir(), freePorts(t, 3*tc.of), "  standaloneEnabled: \"false\"\n"
 			before, after := localInventory(t, dir, tc.of, ports, config), localInventory(t, dir, tc.of, ports, config)
 			after.Hosts[slices.IndexFunc(after.Hosts, func(h inventory.Host) bool { return h.Name == tc.leaves })].Role = inventory.Observer

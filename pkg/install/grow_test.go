@@ -12,6 +12,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 const neverStandalone = "  standaloneEnabled: false\n"
@@ -25,6 +26,7 @@ func TestOnlyMemberGrows(t *testing.T) {
 		stopped bool
 	}{"to two": {2, false}, "to three": {3, false}, "to five": {5, false}, "while it is down": {3, true}} {
 		t.Run(name, func(t *testing.T) {
+			sample.Case(t, t.Name() == "TestOnlyMemberGrows/to_three")
 			dir, ports := t.TempDir(), freePorts(t, 3*tc.to)
 			one, all := localInventory(t, dir, 1, ports, neverStandalone), localInventory(t, dir, tc.to, ports, neverStandalone)
 			uninstallAtEnd(t, all)
@@ -64,7 +66,7 @@ func TestOnlyMemberRemains(t *testing.T) {
 // With observers, one of two voters must become an observer before it leaves.
 func TestOnlyVoterRemains(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	before, after := localInventory(t, dir, 3, ports, neverStandalone), localInventory(t, dir, 3, ports, neverStandalone)
 	before.Hosts[2].Role, after.Hosts[2].Role, after.Hosts[1].Role = inventory.Observer, inventory.Observer, inventory.Observer
@@ -194,6 +196,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		"only member stopped":   {cut: 5, config: neverStandalone, down: []string{"zk1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
+			sample.Case(t, t.Name() == "TestGrowthInterrupted/rebooted")
 			dir, ports := t.TempDir(), freePorts(t, 9)
 			three := localInventory(t, dir, 3, ports, tc.config)
 			one := without(without(three, "zk3"), "zk2")

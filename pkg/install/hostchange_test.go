@@ -17,6 +17,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // writer is a client that creates znodes all the time. It reconnects to any server.
@@ -121,7 +122,7 @@ func mustChange(t *testing.T, c *HostChange, err error) {
 // the former leader again, while a client writes.
 func TestChangeHostsWhileClientWrites(t *testing.T) {
 	testutil.NoRace(t)
-	need.Integration(t)
+	sample.Omit(t)
 	inv := localInventory(t, t.TempDir(), 4, freePorts(t, 12), "")
 	all := inv
 	uninstallAtEnd(t, inv)

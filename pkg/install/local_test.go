@@ -222,7 +222,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 // If a restart is interrupted after the stop, the server is down. The next run starts it with the new configuration.
 func TestInterruptedRestart(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	_, dir, ports := installLocal(t, 1)
 	for cut := 0; ; cut++ {
 		changed := localInventory(t, dir, 1, ports, "  maxClientCnxns: "+strconv.Itoa(100+cut)+"\n")

@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // withTLS returns an inventory of three servers on this machine. Its authority is in dir/hosts-tls.
@@ -85,7 +86,7 @@ func (h keepsKeys) check(what string, text []byte) {
 // are.
 func TestManagedTLSInterrupted(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	plain, secure := withTLS(t, dir, ports, false), withTLS(t, dir, ports, true)
 	uninstallAtEnd(t, plain)

@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // superUser returns the setting for a super user with the given password.
@@ -133,7 +134,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 // addresses and the same data. The servers must continue to use the new addresses.
 func TestReinstallWithNewAddresses(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	dir, settings := t.TempDir(), "  reconfigEnabled: true\n  skipACL: \"yes\"\n"
 	ports := freePorts(t, 18)
 	three, two := localInventory(t, dir, 3, ports, settings), localInventory(t, dir, 2, ports, settings)

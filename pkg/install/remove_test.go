@@ -12,7 +12,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // runFakes installs n hosts in memory whose servers have written something. The first one leads.
@@ -106,7 +106,7 @@ func cutOff(t *testing.T, f fakes, inv *inventory.Inventory, n int, plan func(*S
 // The removal and the replacement of a host can be interrupted after any change. The next run completes them.
 func TestHostChangesInterrupted(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	for name, plan := range map[string]func(*Session) (*HostChange, error){
 		"remove": func(s *Session) (*HostChange, error) {
 			return s.PlanRemove(t.Context(), "zk3", without(s.opts.Inventory, "zk3"), Credentials{})

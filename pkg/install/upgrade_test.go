@@ -16,7 +16,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // versions of the program for fakeHost, which prints the text as its version.
@@ -90,7 +90,7 @@ func TestUnfitProgram(t *testing.T) {
 // leads to the version before the upgrade, and no further.
 func TestUpgradeInterrupted(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	eachKind(t, func(t *testing.T, _ string, fresh func() *fakeHost) {
 		for cut := 0; ; cut++ {
 			h := fresh()
