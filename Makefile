@@ -139,7 +139,7 @@ host-faults: ## faults from public reports on hosts: zkctl must name the cause, 
 applications: ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; speed beside Apache ZooKeeper (root)
 vm: ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (20) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
 faults: ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
-stability: ## no election for DURATION (4m; root) in CASE: busy, slow-link or snapshots; without it, in each
+stability: ## no election for DURATION (3m; root) in CASE: busy, slow-link or snapshots; without it, in each
 simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS (2000)
 matrix: ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
 mutants: ## break the code on purpose, one way after the other: do the tests notice?

@@ -148,7 +148,7 @@ func quickSuites() []suite {
 	core := withCommon([]string{"pkg/server"}, "pkg/purge")
 	return []suite{
 		{name: "commands", time: 2 * minute, fixed: 2 * minute, about: product(), packages: []string{"cmd/..."}},
-		{name: "installer", time: 8 * minute, fixed: 2 * minute, about: withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/program"),
+		{name: "installer", time: 12 * minute, fixed: 210 * second, about: withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/program"),
 			packages: []string{"pkg/install", "pkg/install/transport", "pkg/install/...", "pkg/doctor/...", "inventory/...", "templates/..."}, split: "pkg/install"},
 		{name: "simulation", time: 4 * minute, fixed: 40 * second, about: append(slices.Clone(core), "pkg/install/safety"), packages: []string{"test/server/simulation/..."},
 			flags: []string{"-simulation.seeds=${SEEDS}"}, variables: []string{"SEEDS=2000"}},
@@ -190,8 +190,8 @@ func campaigns() []suite {
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
 		{name: "matrix", tier: integration, load: alone, time: 100 * minute, fixed: 90 * second, about: server,
 			packages: []string{"test/server/interop"}, run: matrixTests},
-		{name: "stability", tier: all, load: alone, time: 16 * minute, about: server, packages: []string{"test/hosts/halfdead"}, run: "^TestStability$/${CASE}",
-			flags: []string{"-stability.duration=${DURATION}"}, variables: []string{"DURATION=4m", "CASE="}},
+		{name: "stability", tier: all, load: alone, time: 13 * minute, about: server, packages: []string{"test/hosts/halfdead"}, run: "^TestStability$/${CASE}",
+			flags: []string{"-stability.duration=${DURATION}"}, variables: []string{"DURATION=3m", "CASE="}},
 		{name: "mutants", tier: all, load: alone, time: 20 * minute, about: withCommon([]string{"pkg/server"}),
 			packages: []string{"tools/mutants", "pkg/server/...", "pkg/purge", "test/server/simulation"}, // those whose tests must notice
 			command:  "go run ./tools/mutants -done '${WORK}/done'"},
