@@ -30,7 +30,7 @@ func clients(n, times int, c client) action {
 		for range n {
 			wg.Go(func() {
 				for ok := true; ok; ok = pause(ctx) {
-					if conn, err := s.tb.Controller().Dial(ctx, "tcp", s.h.Name+":2181"); err == nil {
+					if conn, err := s.Controller().Dial(ctx, "tcp", s.h.Name+":2181"); err == nil {
 						keep := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now().Add(time.Second)) })
 						c(ctx, conn, func() { done.Add(1) })
 						keep()

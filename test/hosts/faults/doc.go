@@ -8,10 +8,11 @@
 // of each host. Otherwise the first finding must name the cause, and its advice
 // must lead back to HEALTHY.
 //
-// By default three faults are applied. All of them, or one:
+// Each fault is a case of test/sample, and the fixture checks its promises for
+// the commands of the advice. All faults, or one:
 //
 //	make host-faults
-//	ZKCTL_TEST_TIER=integration go test -v ./test/hosts/faults -run 'TestFaults/no-inodes'
+//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/faults -run 'TestFaults/no-inodes' -transcript
 //
 // To read the code, start with faults_test.go (what happens for each fault),
 // then table_test.go (the faults) and prediction_test.go.

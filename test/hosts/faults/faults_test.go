@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -14,15 +13,10 @@ import (
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/internal/operator"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
-)
-
-var (
-	all    = flag.Bool("faults.all", sample.All(), "every fault, not only the sample")
-	chatty = flag.Bool("faults.transcript", false, "print every command with its output, and the logs of the hosts")
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
@@ -38,7 +32,7 @@ type fault struct {
 	name   string
 	what   string
 	report string // below https://github.com/
-	sample bool   // it is applied without -faults.all
+	always bool   // it is in the fixed part of the integration tier
 	cron   bool   // on hosts with cron and without systemd
 	skip   string // why the testbed cannot show it
 
@@ -69,13 +63,10 @@ func TestFaults(t *testing.T) {
 	testbed.Need(t)
 	need.Program(t, "nft", "nftables")
 	need.Python(t, "socket", "python3")
-	many := *all || strings.Contains(flag.Lookup("test.run").Value.String(), "/") // -run may choose any fault
-	systemd, cron := &world{owner: t, flavour: testbed.Systemd, many: many}, &world{owner: t, flavour: testbed.Plain, many: many}
+	systemd, cron := &world{owner: t, flavour: testbed.Systemd}, &world{owner: t, flavour: testbed.Plain}
 	for _, f := range faults() {
-		if !many && !f.sample {
-			continue
-		}
 		t.Run(f.name, func(t *testing.T) {
+			sample.Case(t, f.always)
 			t.Logf("%s (https://github.com/%s)", f.what, f.report)
 			switch {
 			case f.skip != "":
@@ -91,16 +82,15 @@ func TestFaults(t *testing.T) {
 
 // play applies a fault, and checks either the prediction or the advice.
 func (w *world) play(t *testing.T, f fault) {
-	t.Cleanup(func() { w.report(t) })
 	w.prepare(t)
 	w.sound = false
 	s := &scene{world: w}
-	s.leader, s.h = w.shell.Roles(t, target)
+	s.leader, s.h = w.Roles(t, inv)
 	f.apply(t, s)
 
 	var o opinion
 	began := time.Now()
-	testutil.Waiter{Limit: patience, Pause: time.Second}.Until(t, "an opinion", func() bool {
+	testutil.Waiter{Limit: fixture.Patience, Pause: time.Second}.Until(t, "an opinion", func() bool {
 		late := time.Since(began) > notice
 		o = w.ask(t)
 		return late || len(o.Findings) > 0 && s.lacks(f, o.Findings[0]) == ""
@@ -123,7 +113,7 @@ func (w *world) play(t *testing.T, f fault) {
 }
 
 // lacks returns a pattern of the cause that a finding does not match, or "". The general explanation of a finding does not count.
-func (s *scene) lacks(f fault, found operator.Finding) string {
+func (s *scene) lacks(f fault, found fixture.Finding) string {
 	named := func(h *testbed.Host) string {
 		return fmt.Sprintf(`\b(%s|%s)\b`, h.Name, regexp.QuoteMeta(h.Addr.String()))
 	}
@@ -144,7 +134,7 @@ func matches(pattern, text string) bool {
 }
 
 // follow does what a finding advises, and waits until the ensemble is healthy.
-func (s *scene) follow(t *testing.T, f fault, found operator.Finding) (o opinion) {
+func (s *scene) follow(t *testing.T, f fault, found fixture.Finding) (o opinion) {
 	t.Helper()
 	switch {
 	case f.repair == nil:
@@ -154,17 +144,17 @@ func (s *scene) follow(t *testing.T, f fault, found operator.Finding) (o opinion
 		t.Logf("the advice does not match %s, so its commands alone must repair the fault", f.step)
 	}
 	for _, command := range found.Commands {
-		if s.shell.Type(t, command); t.Failed() {
+		if s.Type(t, command, ":q\r"); t.Failed() {
 			t.FailNow()
 		}
 	}
 	soon(t, "HEALTHY after the advice", func() error {
 		o = s.ask(t)
 		// No repair changes how often a server or a link has failed lately.
-		open := slices.ContainsFunc(o.Findings, func(x operator.Finding) bool {
+		open := slices.ContainsFunc(o.Findings, func(x fixture.Finding) bool {
 			return x.Code != doctor.Flapping && x.Code != doctor.Code(condition.LinkUnsteady) && (!f.past || x.Code != found.Code)
 		})
-		if o.exit != 0 || open || o.Status != 0 && len(o.Findings) == 0 {
+		if o.status.Code != 0 || open || o.Status != 0 && len(o.Findings) == 0 {
 			return fmt.Errorf("%v", o)
 		}
 		return nil
@@ -174,20 +164,17 @@ func (s *scene) follow(t *testing.T, f fault, found operator.Finding) (o opinion
 
 // An opinion is what status and doctor say.
 type opinion struct {
-	status string
-	exit   int // of status
-	operator.Diagnosis
+	status fixture.Result
+	fixture.Diagnosis
 }
 
-func (w *world) ask(t *testing.T) (o opinion) {
+func (w *world) ask(t *testing.T) opinion {
 	t.Helper()
-	o.status, o.exit = w.shell.Try(t, "zkctl status "+target)
-	o.Diagnosis = w.shell.Doctor(t, target)
-	return o
+	return opinion{w.Zkctl(t, "status", "-i", inv), w.Doctor(t, "-i", inv)}
 }
 
-func (o opinion) content() bool { return o.exit == 0 && o.Status == 0 && len(o.Findings) == 0 }
+func (o opinion) content() bool { return o.status.Code == 0 && o.Status == 0 && len(o.Findings) == 0 }
 
 func (o opinion) String() string {
-	return fmt.Sprintf("status exits %d:\n%sdoctor exits %d:\n%s%s", o.exit, o.status, o.Status, o.Text(), strings.Join(o.Notes, "\n"))
+	return fmt.Sprintf("status exits %d:\n%sdoctor exits %d:\n%s%s", o.status.Code, o.status.All(), o.Status, o.Text(), strings.Join(o.Notes, "\n"))
 }

@@ -3,7 +3,6 @@ package faults
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -17,14 +16,14 @@ import (
 // cron. The host of the fault has the first turn, because a failure ends the test.
 func (s *scene) checkPrediction(t *testing.T) {
 	t.Helper()
-	hosts := s.servers()
+	hosts := s.Servers
 	if s.h != nil {
-		hosts = append([]*testbed.Host{s.h}, s.without(s.h)...)
+		hosts = append([]*testbed.Host{s.h}, s.Others(s.h)...)
 	}
 	s.runJobs(t)
 	for _, h := range hosts {
 		s.predicted(t, "the server of "+h.Name+" stops", s.run(t, h, "service stop"))
-		s.serve(t, "while the server of "+h.Name+" is stopped", s.without(h))
+		s.serve(t, "while the server of "+h.Name+" is stopped", s.Others(h))
 		s.predicted(t, "the server of "+h.Name+" starts again", s.run(t, h, "service start"))
 		s.serve(t, "after the restart of "+h.Name, hosts)
 	}
@@ -33,10 +32,6 @@ func (s *scene) checkPrediction(t *testing.T) {
 		s.serve(t, "after the reboot of "+h.Name, hosts)
 		s.predicted(t, "the jobs of "+h.Name+" are scheduled after a reboot", s.run(t, h, jobs+"scheduled"))
 	}
-}
-
-func (s *scene) without(h *testbed.Host) []*testbed.Host {
-	return slices.DeleteFunc(s.servers(), func(o *testbed.Host) bool { return o == h })
 }
 
 func (s *scene) predicted(t *testing.T, what string, err error) {
@@ -52,20 +47,15 @@ func (s *scene) serve(t *testing.T, when string, hosts []*testbed.Host) {
 	path := ""
 	for _, h := range hosts {
 		soon(t, "status and doctor were content, so "+h.Name+" must serve "+when, func() error {
-			child, err := s.create(t, h, path+newPath())
+			conn, _ := s.Connect(t, []*testbed.Host{h})
+			defer conn.Close()
+			child, err := conn.Create(fmt.Sprintf("%s/n%d", path, time.Now().UnixNano()), nil, 0, zk.WorldACL(zk.PermAll))
 			if err == nil {
 				path = child
 			}
 			return err
 		})
 	}
-}
-
-// create makes one attempt to create a znode through the server of a host.
-func (s *scene) create(t *testing.T, h *testbed.Host, path string) (string, error) {
-	conn := harness.Connect(t, s.tb, &s.log, []*testbed.Host{h}, 4*time.Second, time.Second)
-	defer conn.Close()
-	return conn.Create(path, nil, 0, zk.WorldACL(zk.PermAll))
 }
 
 // jobs has the shell functions for the purge and the backup. With systemd, fire starts the units that the timers name. cron
@@ -100,14 +90,14 @@ within() { for _ in $(seq 150); do ! "$1" || return 0; sleep 0.1; done; fail "$2
 func (s *scene) runJobs(t *testing.T) {
 	t.Helper()
 	soon(t, "status and doctor were content, so the servers must write snapshots", func() error {
-		s.write(t, 100, s.servers()...)
+		s.Fill(t, 100, 10, s.Servers...)
 		var errs []error
-		for _, h := range s.servers() {
+		for _, h := range s.Servers {
 			errs = append(errs, s.run(t, h, jobs+`not purged || fail "it has $(snapshots) snapshots"`))
 		}
 		return errors.Join(errs...)
 	})
-	harness.Each(t, s.servers(), func(h *testbed.Host) error {
+	harness.Each(t, s.Servers, func(h *testbed.Host) error {
 		const script = `scheduled; fire; within purged "the purge has not deleted snapshots"; within backed_up "there is no backup"`
 		if err := s.run(t, h, jobs+script); err != nil {
 			return fmt.Errorf("status and doctor were content, but it is not true that the jobs run: %w", err)

@@ -173,7 +173,7 @@ func ownerFaults() []fault {
 func mountFaults() []fault {
 	return []fault{
 		{
-			name: "data-disk-full", report: "sentry-kubernetes/charts/issues/1111", sample: true,
+			name: "data-disk-full", report: "sentry-kubernetes/charts/issues/1111", always: true,
 			what:  "the disk of the data has no free block",
 			apply: func(t *testing.T, s *scene) { must(t, s.h.FillDisk(t.Context(), "/var/lib")) },
 			cause: []string{full},
@@ -377,7 +377,7 @@ sleep 3600 >/dev/null 2>&1 & echo $! >$pid`),
 func fileFaults() []fault {
 	return []fault{
 		{
-			name: "myid-deleted", report: "31z4/zookeeper-docker/issues/13", sample: true,
+			name: "myid-deleted", report: "31z4/zookeeper-docker/issues/13", always: true,
 			what:  "myid is gone while the server runs",
 			apply: sh(`rm $data/myid`),
 			cause: []string{`myid`, gone},
@@ -426,7 +426,7 @@ func fileFaults() []fault {
 			cause: []string{`/var/log/zkctl`, gone},
 		},
 		{
-			name: "data-deleted", report: "4paradigm/OpenMLDB/issues/2121", sample: true,
+			name: "data-deleted", report: "4paradigm/OpenMLDB/issues/2121", always: true,
 			what:  "a cleaner removes version-2 while the server runs",
 			apply: sh(`await rm -rf $data/version-2 $txns/version-2`),
 			cause: []string{`version-2|/var/lib/zkctl/zkdata`, gone},

@@ -3,25 +3,21 @@ package faults
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
-	"github.com/zkctl/zkctl/test/internal/hostclient"
-	"github.com/zkctl/zkctl/test/internal/operator"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 const (
-	// patience limits the time for the test's own steps, and for one command, on a busy machine.
-	patience = 2 * time.Minute
 	// recovery is how long a server may take to serve again. Each fault that zkctl gets wrong may cost that much.
 	recovery = 30 * time.Second
 
-	target = "-i hosts.yaml"
+	inv = "hosts.yaml"
 	// The servers know each other by name, so that /etc/hosts matters.
 	inventory = `name: faults
 ssh: {user: root}
@@ -36,101 +32,71 @@ hosts:
 
 var (
 	must       = harness.Must
-	eventually = harness.Within(patience)
+	eventually = fixture.Eventually
 	soon       = harness.Within(recovery)
 )
 
 // A world is an ensemble on three hosts, and the operator's machine. Its hosts boot when the first fault needs them.
 type world struct {
+	*fixture.Fixture // of the present case
+
 	owner   *testing.T // the hosts last as long as this test
 	flavour testbed.Flavour
-	many    bool // it will be restored so often that a copy of the disks pays off
-
-	tb     *testbed.Testbed
-	shell  *operator.Shell
-	log    harness.Transcript
-	revert []func(context.Context) error // put back the disks of the new ensemble
-	sound  bool                          // the last fault has left nothing behind
+	revert  []func(context.Context) error // put back the disks of the new ensemble
+	sound   bool                          // the last fault has left nothing behind
 }
 
-func (w *world) servers() []*testbed.Host { return w.tb.Hosts()[:3] }
-
-// prepare makes sure that the ensemble runs, and that nothing is wrong with it.
+// prepare begins a case. It makes sure that the ensemble runs, and that nothing is wrong with it.
 func (w *world) prepare(t *testing.T) {
 	t.Helper()
 	switch {
 	case w.sound:
+		w.Fixture = w.Case(t)
 		return
 	case w.revert != nil:
+		w.Fixture = w.Case(t)
 		harness.Each(t, w.revert, func(revert func(context.Context) error) error { return revert(t.Context()) })
 	default:
-		if w.install(t); w.many {
+		if w.install(t); sample.All() { // it will be restored so often that a copy of the disks pays off
 			w.save(t)
 		}
 	}
-	harness.Each(t, w.servers(), func(h *testbed.Host) error { return h.Boot(t.Context()) })
+	harness.Each(t, w.Servers, func(h *testbed.Host) error { return h.Boot(t.Context()) })
 	eventually(t, "a healthy ensemble before the fault", func() error {
 		if o := w.ask(t); !o.content() {
 			return errors.New(o.String())
 		}
 		return nil
 	})
-	w.write(t, 5, w.servers()...)
+	w.Fill(t, 5, 10, w.Servers...)
 }
 
 // install installs an ensemble with some data on new hosts.
 func (w *world) install(t *testing.T) {
 	t.Helper()
-	if w.tb != nil {
-		must(t, w.tb.Close())
+	if w.Fixture != nil {
+		must(t, w.Close())
 	}
-	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: 4, Flavour: w.flavour, Dir: w.owner.TempDir(), BootTimeout: patience, NoSync: true})
+	tb, err := testbed.New(t.Context(), testbed.Options{Hosts: 4, Flavour: w.flavour, Dir: w.owner.TempDir(), BootTimeout: fixture.Patience, NoSync: true})
 	must(t, err)
 	w.owner.Cleanup(func() { must(w.owner, tb.Close()) })
-	w.tb = tb
-	host := harness.Operator(t, tb, ensemble.Binary(t), "/usr/local/bin/zkctl")
-	w.shell = &operator.Shell{Testbed: tb, Host: host, Log: &w.log, Patience: patience, Edit: ":q\r"}
-	harness.WriteFile(t, host, strings.NewReader(inventory), "/root/hosts.yaml", "644")
-	w.shell.Run(t, "zkctl install --yes "+target)
-	w.write(t, 150, w.servers()...)
+	w.Fixture = fixture.On(t, tb).WithOperator(t).Case(t)
+	w.Write(t, inv, inventory)
+	w.OK(t, "install", "--yes", "-i", inv)
+	w.Fill(t, 150, 10, w.Servers...)
 }
 
 // save stops the servers, powers their hosts off, and keeps the disks.
 func (w *world) save(t *testing.T) {
 	t.Helper()
-	harness.ExecAll(t, w.servers(), prelude+"service stop")
+	harness.ExecAll(t, w.Servers, prelude+"service stop")
 	var reverts []func(context.Context) error
-	for _, h := range w.servers() {
+	for _, h := range w.Servers {
 		revert, err := h.Snapshot(t.Context())
 		must(t, err)
 		reverts = append(reverts, revert)
 	}
 	w.revert = reverts
-}
-
-// write creates n znodes through one of the servers on some hosts.
-func (w *world) write(t *testing.T, n int, hosts ...*testbed.Host) {
-	t.Helper()
-	conn := harness.Connect(t, w.tb, &w.log, hosts, 10*time.Second, time.Second)
-	defer conn.Close()
-	for range n {
-		hostclient.Create(t, conn, newPath(), []byte("some data"))
-	}
-}
-
-func newPath() string { return fmt.Sprintf("/n%d", time.Now().UnixNano()) }
-
-// report prints the transcript of a fault on request.
-func (w *world) report(t *testing.T) {
-	t.Helper()
-	text := w.log.Take()
-	switch {
-	case w.tb == nil:
-	case *chatty:
-		t.Log(text + harness.Logs(w.servers(), prelude+`tail -n 30 $logs/*.log; journalctl -u 'zkctl-*' -n 20 --no-pager; :`))
-	case t.Failed():
-		t.Log("-faults.transcript prints every command and the logs of the hosts")
-	}
 }
 
 // prelude comes before each script for a host.
@@ -175,7 +141,7 @@ time.sleep(3600)"
 
 // run runs a script on a host. It ends at the first error, and has the leader's name in $leader.
 func (s *scene) run(t *testing.T, h *testbed.Host, script string) error {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), fixture.Patience)
 	defer cancel()
 	_, err := h.ExecInput(ctx, strings.NewReader(prelude+"leader=$1\n{\n"+script+"\n} </dev/null\n"), "sh", "-es", s.leader.Name)
 	return err
@@ -185,7 +151,7 @@ func (s *scene) run(t *testing.T, h *testbed.Host, script string) error {
 func sh(script string) action {
 	return func(t *testing.T, s *scene) {
 		t.Helper()
-		hosts := s.servers()
+		hosts := s.Servers
 		if s.h != nil {
 			hosts = []*testbed.Host{s.h}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -31,9 +32,6 @@ func (r release) hides(code doctor.Code) bool {
 // package does it, with a systemd unit.
 func TestApache(t *testing.T) {
 	testutil.Long(t, "boots hosts")
-	if !*all {
-		t.Skip("not in the sample, which has TestOperate of test/hosts/migration: run make findings")
-	}
 	t.Parallel()
 	for _, r := range releases() {
 		t.Run(r.version, func(t *testing.T) {
@@ -41,32 +39,37 @@ func TestApache(t *testing.T) {
 			w := newApache(t, r)
 			for _, f := range faults() {
 				if f.apache && !r.hides(f.code) {
-					t.Run(strings.TrimSpace(string(f.code)+" "+f.name), func(t *testing.T) { w.play(t, f) })
+					t.Run(f.title(), func(t *testing.T) {
+						sample.Omit(t)
+						ensemble.ClassPath(t) // or skip
+						w.play(t, f)
+					})
 				}
 			}
 		})
 	}
 }
 
-// newApache boots hosts for an ensemble of Apache ZooKeeper.
+// newApache returns the world for an ensemble of Apache ZooKeeper.
 func newApache(t *testing.T, r release) *world {
-	t.Helper()
-	ensemble.ClassPath(t) // or skip
 	w := newWorld(t, 3)
 	w.place = place{
 		config: "/etc/zookeeper/conf/zoo.cfg", data: "/var/lib/zookeeper", txns: "/var/lib/zookeeper", logFile: "/var/log/zookeeper/zookeeper.log",
 		unit: func(*testbed.Host) string { return "zookeeper" },
 	}
-	w.apache = true
-	if r.exact != "" {
-		for _, h := range w.servers() {
-			for _, jar := range ensemble.ReleaseJars(t, r.exact) {
-				harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
-			}
-			harness.Exec(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
-		}
-	}
+	w.apache, w.release = true, r.exact
 	return w
+}
+
+// copyRelease puts the jars of the world's release in the place of Debian's.
+func (w *world) copyRelease(t *testing.T) {
+	t.Helper()
+	for _, h := range w.Servers {
+		for _, jar := range ensemble.ReleaseJars(t, w.release) {
+			harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
+		}
+		execIn(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
+	}
 }
 
 const apacheUnit = `[Unit]
@@ -105,21 +108,14 @@ func (w *world) installApache(t *testing.T) {
 		"tickTime=500", "initLimit=20", "syncLimit=10", "snapCount=100", "clientPort=2181", "dataDir=" + w.data,
 		"4lw.commands.whitelist=*", "admin.enableServer=false", "autopurge.purgeInterval=24",
 	}
-	for i, h := range w.servers() {
+	for i, h := range w.Servers {
 		lines = append(lines, fmt.Sprintf("server.%d=%s:2888:3888", i+1, h.Addr))
 	}
-	for i, h := range w.servers() {
+	for i, h := range w.Servers {
 		execIn(t, h, `mkdir -p /etc/zookeeper/conf "$1" /var/log/zookeeper && cd /etc/zookeeper/conf || exit 1
 echo "$2" >zoo.cfg; echo "$3" >log4j.properties; echo "$4" >/etc/systemd/system/zookeeper.service; echo "$5" >"$1"/myid; echo "$6" >environment
 chown -R zookeeper:zookeeper "$1" /var/log/zookeeper; systemctl daemon-reload; systemctl enable -q --now zookeeper`,
 			w.data, strings.Join(lines, "\n"), apacheLogging, apacheUnit, fmt.Sprint(i+1), apacheEnvironment)
 	}
 	w.inventory(t, map[string]string{"": "paths: {dataDir: /var/lib/zookeeper, dataLogDir: /var/lib/zookeeper}"})
-	w.noFindings(t)
-}
-
-// removeApache ends the servers and removes their files.
-func (w *world) removeApache(t *testing.T, h *testbed.Host) {
-	t.Helper()
-	execIn(t, h, `(systemctl kill -s KILL zookeeper other; systemctl stop zookeeper other) 2>/dev/null; rm -rf /etc/zookeeper "$1" /var/log/zookeeper; :`, w.data)
 }

@@ -7,12 +7,13 @@
 // repairs what the advice asks a person to repair, types the commands, and
 // waits until doctor has no finding.
 //
-// By default a few faults are caused. All of them, or some of them:
+// Each fault is a case of test/sample, and the fixture checks its promises for
+// each operation. All faults, or some of them:
 //
 //	make findings
-//	go test -v ./test/hosts/findings -findings.all -run 'TestFindings/disk-full'
-//	go test -v ./test/hosts/findings -findings.all -run 'TestApache/3.9'
+//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/findings -run 'TestFindings/disk-full' -transcript
+//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/findings -run 'TestApache/3.9'
 //
 // To read the code, start with findings_test.go (what happens for each fault),
-// then faults_test.go (the table) and world_test.go (hosts and the operator).
+// then faults_test.go (the table) and world_test.go (the ensemble).
 package findings

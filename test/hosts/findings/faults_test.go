@@ -40,14 +40,14 @@ func downFaults() []fault {
 until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 			s.systemctl(t, "start")
 		}},
-		{code: doctor.ConfigInvalid, usual: true, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.ConfigInvalid, always: true, apache: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `sed -i 's/^initLimit=20/initLimit=2O/' "$1" && grep 2O "$1"`, s.config)
 			s.systemctl(t, "restart")
 		}},
 		{code: doctor.ConfigInvalid, name: "while it runs", severity: doctor.Warning, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `sed -i 's/^initLimit=20/initLimit=2O/' "$1" && grep 2O "$1"`, s.config)
 		}},
-		{code: doctor.DataCorrupt, usual: true, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.DataCorrupt, always: true, apache: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `truncate -s -100 "$1"/version-2/snapshot.*`, s.data) // as after a power failure
 			s.systemctl(t, "kill", "-s", "KILL")
 		}},
@@ -68,7 +68,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 				return err == nil
 			}
 			eventually(t, "the server to stop", func() error {
-				s.write(t, 50, 4000, s.others(s.h)...)
+				s.Fill(t, 50, 4000, s.Others(s.h)...)
 				if unit() == before && serves() {
 					return errors.New("it still serves")
 				}
@@ -104,7 +104,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 // ensembleFaults returns the faults that separate servers from the ensemble.
 func ensembleFaults() []fault {
 	return []fault{
-		{code: doctor.NoQuorum, usual: true, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.NoQuorum, always: true, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			for _, h := range []*testbed.Host{s.h, s.leader} {
 				s.h = h
 				s.systemctl(t, "stop")
@@ -112,57 +112,56 @@ func ensembleFaults() []fault {
 			}
 		}},
 		{code: doctor.CutOff, apache: true, cause: func(t *testing.T, s *scene) {
-			for _, o := range s.others(s.h) {
-				must(t, s.tb.Cut(t.Context(), s.h.Name, o.Name))
+			for _, o := range s.Others(s.h) {
+				must(t, s.Cut(t.Context(), s.h.Name, o.Name))
 			}
-		}, person: func(t *testing.T, s *scene) { must(t, s.tb.Heal(t.Context())) }},
+		}, person: func(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }},
 		{code: doctor.Outside, apache: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `sed -i '/^server[.]/d' "$1"`, s.config)
 			s.systemctl(t, "restart")
 		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
 		{code: doctor.MembersDiffer, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `echo "server.4=$2:2888:3888" >>"$1"`, s.config, s.operator.Addr.String())
+			execIn(t, s.h, `echo "server.4=$2:2888:3888" >>"$1"`, s.config, s.Operator.Addr.String())
 			s.systemctl(t, "restart")
 			if s.apache {
 				s.expect(doctor.CutOff, doctor.Error, s.h) // it waits for the fourth server
 			}
 		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
-		{code: doctor.Code(condition.FilesGone), usual: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.Code(condition.FilesGone), always: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `until rm -rf "$1" "$2"; do :; done`, s.data, s.txns)
 		}},
 		{code: doctor.Code(condition.FilesGone), name: "the open log", cause: func(t *testing.T, s *scene) {
-			s.write(t, 1, 1, s.others(s.h)...)
+			s.Fill(t, 1, 1, s.Others(s.h)...)
 			execIn(t, s.h, `until rm "$1"/version-2/log.*; do sleep 0.1; done`, s.txns)
 		}},
 		{code: doctor.Code(condition.KeptOut), cause: func(t *testing.T, s *scene) { s.newHistory(t) }},
 		{code: doctor.Code(condition.ForeignServer), cause: func(t *testing.T, s *scene) {
 			s.newHistory(t)
-			var addresses []string // an examination of these two does not see the third one
-			for _, o := range s.others(s.h) {
-				addresses = append(addresses, o.Addr.String()+":2181")
+			for _, o := range s.Others(s.h) {
 				s.expected = append(s.expected, fmt.Sprintf("%s %s %s:2181", condition.ForeignServer, doctor.Warning, o.Addr))
 			}
-			s.target = "--servers " + strings.Join(addresses, ",")
+			s.only = s.Others(s.h) // an examination of these two does not see the third one
 		}, stays: "only the third server can end it", until: func(t *testing.T, s *scene) {
-			s.target = "-i hosts.yaml"
-			s.run(t, fmt.Sprintf(`zkctl stop -i hosts.yaml --only %[1]s --yes && ssh root@%[2]s /usr/local/bin/zkctl server rejoin --config /etc/zkctl/zoo.cfg --yes &&
-zkctl start -i hosts.yaml --only %[1]s`, s.h.Name, s.h.Addr))
+			s.only = nil
+			s.OK(t, "stop", "-i", inv, "--only", s.h.Name, "--yes")
+			execIn(t, s.h, `/usr/local/bin/zkctl server rejoin --config "$1" --yes`, s.config)
+			s.OK(t, "start", "-i", inv, "--only", s.h.Name)
 		}},
 		{code: doctor.Code(condition.DuplicateServer), cause: func(t *testing.T, s *scene) {
 			id := execIn(t, s.h, `cat "$1"/myid`, s.data)
 			list := execIn(t, s.h, `grep '^server[.]' "$1"`, s.config)
-			list = strings.ReplaceAll(list, s.h.Addr.String()+":", s.operator.Addr.String()+":")
-			s.run(t, fmt.Sprintf(`mkdir second && cd second && echo %s >myid &&
+			list = strings.ReplaceAll(list, s.h.Addr.String()+":", s.Operator.Addr.String()+":")
+			s.Expect(t, 0, fmt.Sprintf(`mkdir second && cd second && echo %s >myid &&
 printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '%s' >zoo.cfg && zkctl server start --config zoo.cfg`, id, list))
-			for _, o := range s.others(s.h) {
+			for _, o := range s.Others(s.h) {
 				s.expect(doctor.Code(condition.DuplicateServer), doctor.Warning, o)
 			}
 		}, stays: "the second server is not in the inventory", until: func(t *testing.T, s *scene) {
-			s.run(t, "zkctl server stop --config second/zoo.cfg && rm -r second")
+			s.Expect(t, 0, "zkctl server stop --config second/zoo.cfg && rm -r second")
 		}},
 		{code: doctor.Code(condition.WaitsForVoters), cause: func(t *testing.T, s *scene) {
-			third := s.others(s.h, s.leader)[0]
-			for _, h := range s.servers() {
+			third := s.Others(s.h, s.leader)[0]
+			for _, h := range s.Servers {
 				execIn(t, h, `systemctl stop "$1"`, s.unit(h))
 			}
 			execIn(t, s.h, `rm -r "$1"/version-2 "$2"/version-2`, s.data, s.txns)
@@ -179,7 +178,7 @@ printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '
 // diskFaults returns the faults of disks.
 func diskFaults() []fault {
 	return []fault{
-		{code: doctor.DiskFilling, usual: true, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.DiskFilling, always: true, apache: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `fallocate -l $(($(df -B1 --output=avail /var/tmp | tail -n 1) - 150000000)) /var/tmp/dump.sql`)
 		}, person: func(t *testing.T, s *scene) { execIn(t, s.h, "rm /var/tmp/dump.sql") }},
 		{code: doctor.NoPurge, cause: func(t *testing.T, s *scene) {
@@ -191,7 +190,7 @@ func diskFaults() []fault {
 		}},
 		{code: doctor.SlowSync, cause: func(t *testing.T, s *scene) {
 			s.reinstall(t, map[string]string{s.h.Name: ", config: {fsync.warningthresholdms: 1}"})
-			s.write(t, 100, 10000, s.h)
+			s.Fill(t, 100, 10000, s.h)
 		}, person: func(t *testing.T, s *scene) { s.reinstall(t, nil) },
 			stays: "it counts the slow syncs of the last hour",
 			until: func(t *testing.T, s *scene) { execIn(t, s.h, `: >"$1"`, s.logFile) }},
@@ -211,31 +210,31 @@ func loadFaults() []fault {
 			s.dropIn(t, "")
 		}},
 		{code: doctor.LargeData, apache: true, cause: func(t *testing.T, s *scene) {
-			s.write(t, 1, 900000, s.h)
+			s.Fill(t, 1, 900000, s.h)
 			s.h = s.leader // it measures proposals
 		}, stays: "it is the largest write since the start of the server", until: func(t *testing.T, s *scene) { s.systemctl(t, "restart") }},
 		{code: doctor.RequestsWait, cause: func(t *testing.T, s *scene) {
 			s.load(t, 900, s.leader)
-			for _, o := range s.others(s.leader) {
-				must(t, s.tb.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 1500 * time.Millisecond}))
+			for _, o := range s.Others(s.leader) {
+				must(t, s.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 1500 * time.Millisecond}))
 			}
 			s.h = s.leader
 		}, person: func(t *testing.T, s *scene) {
 			s.disconnect()
-			must(t, s.tb.Heal(t.Context()))
+			must(t, s.Heal(t.Context()))
 		}},
 		{code: doctor.Lags, cause: func(t *testing.T, s *scene) {
 			patient := make(map[string]string) // the leader keeps a follower that is some seconds behind
-			for _, h := range s.servers() {
+			for _, h := range s.Servers {
 				patient[h.Name] = ", config: {syncLimit: 120}"
 			}
 			s.reinstall(t, patient)
-			s.leader, s.h = s.roles(t)
-			s.load(t, 300, s.others(s.h)...)
-			must(t, s.tb.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{Delay: 4 * time.Second}))
+			s.leader, s.h = s.Roles(t, inv)
+			s.load(t, 300, s.Others(s.h)...)
+			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{Delay: 4 * time.Second}))
 		}, person: func(t *testing.T, s *scene) {
 			s.disconnect()
-			must(t, s.tb.Heal(t.Context()))
+			must(t, s.Heal(t.Context()))
 		}, until: func(t *testing.T, s *scene) { s.reinstall(t, nil) }},
 	}
 }
@@ -254,18 +253,18 @@ func hostFaults() []fault {
 			s.inventory(t, map[string]string{"config": "maxSessionTimeout: 60000"})
 		}},
 		{code: doctor.MixedVersions, whole: true, cause: func(t *testing.T, s *scene) {
-			harness.CopyIn(t, s.operator, otherVersion(t), "/root/next", "755")
-			s.run(t, "zkctl upgrade --binary next --allow-downgrade --only "+s.h.Name+" -i hosts.yaml --yes")
+			harness.CopyIn(t, s.Operator, otherVersion(t), "/root/next", "755")
+			s.Expect(t, 0, "zkctl upgrade --binary next --allow-downgrade --only "+s.h.Name+" -i hosts.yaml --yes")
 		}},
 		{code: doctor.CertExpires, cause: func(t *testing.T, s *scene) {
-			s.run(t, "zkctl tls enable -i hosts.yaml --yes")
+			s.OK(t, "tls", "enable", "-i", inv, "--yes")
 			s.shortenCertificate(t, 10*24*time.Hour)
-		}, until: func(t *testing.T, s *scene) { s.run(t, "zkctl tls disable -i hosts.yaml --yes") }},
+		}, until: func(t *testing.T, s *scene) { s.OK(t, "tls", "disable", "-i", inv, "--yes") }},
 		{code: doctor.Code(condition.CertificateInvalid), cause: func(t *testing.T, s *scene) {
-			s.run(t, "zkctl tls enable -i hosts.yaml --yes")
-			s.leader, s.h = s.roles(t)
+			s.OK(t, "tls", "enable", "-i", inv, "--yes")
+			s.leader, s.h = s.Roles(t, inv)
 			s.reissueCertificate(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })
-		}, until: func(t *testing.T, s *scene) { s.run(t, "zkctl tls disable -i hosts.yaml --yes") }},
+		}, until: func(t *testing.T, s *scene) { s.OK(t, "tls", "disable", "-i", inv, "--yes") }},
 	}
 }
 
@@ -321,14 +320,14 @@ func otherVersion(t *testing.T) string {
 // newHistory lets the other servers begin a new ensemble without data, while this one keeps its history.
 func (s *scene) newHistory(t *testing.T) {
 	t.Helper()
-	for _, h := range s.servers() {
+	for _, h := range s.Servers {
 		execIn(t, h, `systemctl stop "$1"`, s.unit(h))
 	}
-	others := s.others(s.h)
+	others := s.Others(s.h)
 	for _, h := range others {
 		execIn(t, h, `rm -r "$2"/version-2 "$3"/version-2; runuser -u zookeeper -- touch "$2"/initialize; systemctl start --no-block "$1"`, s.unit(h), s.data, s.txns)
 	}
-	s.write(t, 50, 10, others...)
+	s.Fill(t, 50, 10, others...)
 	s.systemctl(t, "start")
 }
 
@@ -339,7 +338,7 @@ func (s *scene) copyMembers(t *testing.T) {
 	if !s.apache {
 		return
 	}
-	execIn(t, s.h, `sed -i '/^server[.]/d' "$1" && echo "$2" >>"$1"`, s.config, execIn(t, s.others(s.h)[0], `grep '^server[.]' "$1"`, s.config))
+	execIn(t, s.h, `sed -i '/^server[.]/d' "$1" && echo "$2" >>"$1"`, s.config, execIn(t, s.Others(s.h)[0], `grep '^server[.]' "$1"`, s.config))
 	s.systemctl(t, "restart")
 	s.noFindings(t)
 }
@@ -348,14 +347,14 @@ func (s *scene) copyMembers(t *testing.T) {
 func (s *scene) reinstall(t *testing.T, extra map[string]string) {
 	t.Helper()
 	s.inventory(t, extra)
-	s.run(t, "zkctl install -i hosts.yaml --yes")
+	s.OK(t, "install", "-i", inv, "--yes")
 }
 
 // snapshots writes until the server has n snapshots.
 func (s *scene) snapshots(t *testing.T, n int) {
 	t.Helper()
 	eventually(t, "snapshots", func() error {
-		s.write(t, 100, 10, s.h)
+		s.Fill(t, 100, 10, s.h)
 		if have := execIn(t, s.h, `ls "$1"/version-2 | grep -c '^snapshot[.]'`, s.data); len(have) == 1 && have < fmt.Sprint(n) {
 			return fmt.Errorf("there are %s", have)
 		}

@@ -1,7 +1,6 @@
 package findings
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -14,15 +13,9 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/internal/operator"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
-)
-
-var (
-	all     = flag.Bool("findings.all", sample.All(), "every fault, not only the usual selection")
-	healthy = flag.Duration("findings.healthy", sample.Or(0, 10*time.Minute), "examine a healthy ensemble under load for this `time`, every 30 s")
-	chatty  = flag.Bool("findings.transcript", false, "print what zkctl said about faults that pass, too")
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
@@ -31,7 +24,7 @@ func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 type fault struct {
 	code   doctor.Code
 	name   string // tells faults with the same code apart
-	usual  bool   // part of the short selection
+	always bool   // it is in the fixed part of the integration tier
 	apache bool   // also visible on servers of Apache ZooKeeper
 
 	// cause makes it happen to scene.h, a follower. It may expect further findings, or another server's.
@@ -46,6 +39,8 @@ type fault struct {
 	stays string
 	until func(*testing.T, *scene)
 }
+
+func (f fault) title() string { return strings.TrimSpace(string(f.code) + " " + f.name) }
 
 // scene is one fault on the hosts of a world.
 type scene struct {
@@ -66,12 +61,13 @@ func (s *scene) expect(code doctor.Code, severity doctor.Severity, on *testbed.H
 
 // play causes the fault, waits for its finding, and does what the finding says.
 func (w *world) play(t *testing.T, f fault) {
-	t.Cleanup(func() { w.report(t) })
-	if w.broken {
+	w.begin(t)
+	if !w.sound {
 		w.renew(t)
 	}
+	w.sound = false
 	s := &scene{world: w}
-	s.leader, s.h = w.roles(t)
+	s.leader, s.h = w.Roles(t, inv)
 	began := time.Now()
 	f.cause(t, s)
 	if len(s.expected) == 0 || f.whole {
@@ -99,24 +95,25 @@ func (w *world) play(t *testing.T, f fault) {
 	}
 	for _, found := range findings {
 		for _, command := range found.Commands {
-			w.shell.Type(t, command)
+			w.Type(t, command, ":%s/2O/20/\r:wq\r") // in an editor, the operator corrects a mistyped number
 		}
 	}
 	if f.until != nil {
 		f.until(t, s)
 	}
-	w.noFindings(t)
+	flaps := w.noFindings(t)
+	w.sound = !flaps && !t.Failed()
 }
 
 // await waits until doctor has exactly the expected findings, and returns them.
-func (s *scene) await(t *testing.T) []operator.Finding {
+func (s *scene) await(t *testing.T) []fixture.Finding {
 	t.Helper()
 	slices.Sort(s.expected)
-	var d operator.Diagnosis
+	var d fixture.Diagnosis
 	eventually(t, "the finding", func() error {
 		d = s.doctor(t)
 		// The faults before may have made a server flap.
-		d.Findings = slices.DeleteFunc(d.Findings, func(f operator.Finding) bool { return f.Code == doctor.Flapping })
+		d.Findings = slices.DeleteFunc(d.Findings, func(f fixture.Finding) bool { return f.Code == doctor.Flapping })
 		var have []string
 		status := 3
 		for _, f := range d.Findings {
@@ -143,10 +140,10 @@ func TestFindings(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 3)
 	for _, f := range faults() {
-		if !*all && !f.usual {
-			continue
-		}
-		t.Run(strings.TrimSpace(string(f.code)+" "+f.name), func(t *testing.T) { w.play(t, f) })
+		t.Run(f.title(), func(t *testing.T) {
+			sample.Case(t, f.always)
+			w.play(t, f)
+		})
 	}
 }
 

@@ -1,16 +1,20 @@
 package findings
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/zkctl/zkctl/test/sample"
 )
+
+var healthy = flag.Duration("findings.healthy", 10*time.Minute, "examine a healthy ensemble under load for this `time`, every 30 s")
 
 // The load of TestHealthy. It leaves more than half of two cores idle.
 const (
@@ -21,16 +25,15 @@ const (
 
 // TestHealthy examines a healthy ensemble under load, which must have no finding.
 func TestHealthy(t *testing.T) {
-	if *healthy == 0 {
-		t.Skip("only with -findings.healthy DURATION")
-	}
+	sample.Long(t)
 	w := newWorld(t, 3)
-	t.Cleanup(func() { w.report(t) })
-	names := make([]string, 0, 3)
-	for _, h := range w.servers() {
-		names = append(names, h.Addr.String())
+	w.begin(t)
+	args := []string{"init"} // it has the settings of a new user
+	for _, h := range w.Servers {
+		args = append(args, h.Addr.String())
 	}
-	w.run(t, "zkctl init "+strings.Join(names, " ")+" >hosts.yaml && zkctl install -i hosts.yaml --yes") // with the settings of a new user
+	w.Write(t, inv, w.OK(t, args...).Stdout)
+	w.OK(t, "install", "-i", inv, "--yes")
 	w.noFindings(t)
 
 	ops := w.mixedLoad(t)
@@ -52,7 +55,7 @@ func TestHealthy(t *testing.T) {
 func (w *world) mixedLoad(t *testing.T) *atomic.Int64 {
 	t.Helper()
 	var ops atomic.Int64
-	first := w.client(t, w.servers()...)
+	first, _ := w.Connect(t, w.Servers)
 	eventually(t, "the first znode", func() error {
 		_, err := first.Create("/load", nil, 0, zk.WorldACL(zk.PermAll))
 		return err
@@ -61,7 +64,7 @@ func (w *world) mixedLoad(t *testing.T) *atomic.Int64 {
 	var ended sync.WaitGroup
 	t.Cleanup(func() { close(stop); ended.Wait() })
 	for i := range sessions {
-		conn := w.client(t, w.servers()[i%len(w.servers())])
+		conn, _ := w.Connect(t, w.Servers[i%len(w.Servers):][:1])
 		own := fmt.Sprintf("/load/s%03d", i)
 		eventually(t, own, func() error {
 			_, err := conn.Create(own, make([]byte, 100), zk.FlagEphemeral, zk.WorldACL(zk.PermAll))

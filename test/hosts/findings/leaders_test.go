@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -18,27 +19,25 @@ func leaderFaults() []fault {
 // formerLeader separates the leader and the observer from the others, which elect another leader. The former leader has a
 // long syncLimit, so it does not notice for a while that it was replaced, and the observer stays with it.
 func formerLeader(t *testing.T, s *scene) {
-	observer := s.servers()[3]
+	observer := s.Servers[3]
 	s.reinstall(t, map[string]string{s.h.Name: ", config: {syncLimit: 240}"})
-	s.run(t, "zkctl leader move "+s.h.Name+" -i hosts.yaml --yes")
-	for _, o := range s.others(s.h, observer) {
+	s.Expect(t, 0, "zkctl leader move "+s.h.Name+" -i hosts.yaml --yes")
+	for _, o := range s.Others(s.h, observer) {
 		for _, h := range []*testbed.Host{s.h, observer} {
-			must(t, s.tb.Cut(t.Context(), h.Name, o.Name))
+			must(t, s.Cut(t.Context(), h.Name, o.Name))
 		}
 	}
-	s.write(t, 3, 10, s.others(s.h, observer)...) // from then on, the observer is behind
+	s.Fill(t, 3, 10, s.Others(s.h, observer)...) // from then on, the observer is behind
 	s.expect(doctor.TwoLeaders, doctor.Critical, nil)
 	s.expect(doctor.OldEpoch, doctor.Error, observer)
 }
 
 // healed repairs the network.
-func healed(t *testing.T, s *scene) { must(t, s.tb.Heal(t.Context())) }
+func healed(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }
 
 // TestFormerLeader causes the faults that need an observer.
 func TestFormerLeader(t *testing.T) {
-	if testing.Short() || !*all {
-		t.Skip("only with -findings.all")
-	}
+	sample.Omit(t)
 	t.Parallel()
 	w := newWorld(t, 4)
 	w.observer = true

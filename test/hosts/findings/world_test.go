@@ -5,22 +5,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/pkg/doctor"
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
-	"github.com/zkctl/zkctl/test/internal/operator"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// patience limits the time for anything that should happen soon, on a busy machine.
-const patience = 3 * time.Minute
+const inv = "hosts.yaml"
 
 var (
 	must       = harness.Must
 	execIn     = harness.Exec
-	eventually = harness.Within(patience)
+	eventually = fixture.Eventually
 )
 
 // place says where the files of a server are.
@@ -29,39 +27,42 @@ type place struct {
 	unit                        func(*testbed.Host) string
 }
 
-// world is an ensemble on hosts, and the operator's machine, which is the last host.
+// world is an ensemble on hosts, and the operator's machine. The hosts boot when the first case needs them.
 type world struct {
+	*fixture.Fixture // of the present case
 	place
-	tb       *testbed.Testbed
-	operator *testbed.Host
-	shell    *operator.Shell
-	log      *harness.Transcript
-	target   string // the flag that names the ensemble
-	broken   bool   // there is no ensemble yet, or the last fault was not repaired
-	worn     bool   // the faults of the last hour were so many that a server counts as flapping
-	apache   bool   // the servers are Apache's
-	observer bool   // the last server is an observer
+
+	owner    *testing.T      // the hosts last as long as this test
+	size     int             // the number of servers
+	only     []*testbed.Host // doctor gets their addresses instead of the inventory
+	sound    bool            // there is an ensemble, and the last fault has left nothing behind
+	apache   bool            // the servers are Apache's
+	release  string          // their exact version, unless it is Debian's
+	observer bool            // the last server is an observer
 }
 
-// newWorld boots hosts for servers and the operator's machine.
 func newWorld(t *testing.T, servers int) *world {
-	t.Helper()
-	tb := harness.Boot(t, testbed.Options{Hosts: servers + 1, Flavour: testbed.Systemd, BootTimeout: patience, DiskSize: 4 << 30})
-	w := &world{tb: tb, log: &harness.Transcript{}, target: "-i hosts.yaml", broken: true, place: place{
+	return &world{owner: t, size: servers, place: place{
 		config: "/etc/zkctl/zoo.cfg", data: "/var/lib/zkctl/zkdata", txns: "/var/lib/zkctl/zkdatalog", logFile: "/var/log/zkctl/zookeeper.log",
 		unit: func(h *testbed.Host) string { return "zkctl-" + h.Name },
 	}}
-	w.operator = harness.Operator(t, tb, ensemble.Binary(t), "/usr/local/bin/zkctl")
-	// In an editor, the operator corrects a mistyped number.
-	w.shell = &operator.Shell{Testbed: tb, Host: w.operator, Log: w.log, Patience: patience, Edit: ":%s/2O/20/\r:wq\r"}
-	return w
 }
 
-func (w *world) servers() []*testbed.Host { return w.tb.Hosts()[:len(w.tb.Hosts())-1] }
-
-// others returns the servers without some of them.
-func (w *world) others(without ...*testbed.Host) []*testbed.Host {
-	return slices.DeleteFunc(slices.Clone(w.servers()), func(h *testbed.Host) bool { return slices.Contains(without, h) })
+// begin begins a case.
+func (w *world) begin(t *testing.T) {
+	t.Helper()
+	if w.Fixture == nil {
+		testbed.Need(t)
+		tb, err := testbed.New(t.Context(), testbed.Options{
+			Hosts: w.size + 1, Flavour: testbed.Systemd, Dir: w.owner.TempDir(), BootTimeout: fixture.Patience, DiskSize: 4 << 30,
+		})
+		must(t, err)
+		w.owner.Cleanup(func() { must(w.owner, tb.Close()) })
+		if w.Fixture = fixture.On(t, tb).WithOperator(t); w.release != "" {
+			w.copyRelease(t)
+		}
+	}
+	w.Fixture, w.only = w.Scene(t), nil
 }
 
 // inventory writes hosts.yaml on the operator's machine. extra has further lines, by the name of a host, or "" for the top level
@@ -74,90 +75,50 @@ func (w *world) inventory(t *testing.T, extra map[string]string) {
 		fmt.Fprintf(&b, "  %s\n", line)
 	}
 	b.WriteString("hosts:\n")
-	for i, h := range w.servers() {
+	for i, h := range w.Servers {
 		keys := extra[h.Name]
-		if w.observer && i == len(w.servers())-1 {
+		if w.observer && i == len(w.Servers)-1 {
 			keys += ", role: observer"
 		}
 		fmt.Fprintf(&b, "  - {name: %s, address: %s%s}\n", h.Name, h.Addr, keys)
 	}
-	harness.WriteFile(t, w.operator, strings.NewReader(b.String()), "/root/hosts.yaml", "644")
-}
-
-// install installs the ensemble of the inventory.
-func (w *world) install(t *testing.T) {
-	t.Helper()
-	w.inventory(t, nil)
-	w.run(t, "zkctl install -i hosts.yaml --yes")
-	w.noFindings(t)
+	w.Write(t, inv, b.String())
 }
 
 // doctor examines the ensemble.
-func (w *world) doctor(t *testing.T) operator.Diagnosis {
+func (w *world) doctor(t *testing.T) fixture.Diagnosis {
 	t.Helper()
-	return w.shell.Doctor(t, w.target)
+	if w.only != nil {
+		return w.Doctor(t, "--servers", strings.Join(hostclient.Addresses(w.only), ","))
+	}
+	return w.Doctor(t, "-i", inv)
 }
 
-// noFindings waits until doctor finds nothing.
-func (w *world) noFindings(t *testing.T) {
+// noFindings waits until doctor finds nothing, or only that the faults of the last hour have made a server flap.
+func (w *world) noFindings(t *testing.T) (flaps bool) {
 	t.Helper()
 	eventually(t, "no finding", func() error {
 		d := w.doctor(t)
-		w.worn = len(d.Findings) > 0 && !slices.ContainsFunc(d.Findings, func(f operator.Finding) bool { return f.Code != doctor.Flapping })
-		if !w.worn && (d.Status != 0 || len(d.Findings) > 0) || len(d.Notes) > 0 {
+		flaps = len(d.Findings) > 0 && !slices.ContainsFunc(d.Findings, func(f fixture.Finding) bool { return f.Code != doctor.Flapping })
+		if !flaps && (d.Status != 0 || len(d.Findings) > 0) || len(d.Notes) > 0 {
 			return fmt.Errorf("exit status %d\n%s%v", d.Status, d.Text(), d.Notes)
 		}
 		return nil
 	})
+	return flaps
 }
 
-// roles returns the leader and a follower.
-func (w *world) roles(t *testing.T) (leader, follower *testbed.Host) {
-	t.Helper()
-	return w.shell.Roles(t, w.target)
-}
-
-// run runs a command line on the operator's machine, which must succeed.
-func (w *world) run(t *testing.T, line string) string {
-	t.Helper()
-	return w.shell.Run(t, line)
-}
-
-// report prints what happened if the test has failed. The next fault then needs a new ensemble.
-func (w *world) report(t *testing.T) {
-	t.Helper()
-	text := w.log.Take()
-	if t.Failed() || *chatty {
-		t.Log(text + w.hostLogs())
-	}
-	w.broken = t.Failed() || w.worn
-}
-
-// renew installs a new ensemble.
+// renew installs a new ensemble. The unit "other" is the program that has taken a port.
 func (w *world) renew(t *testing.T) {
 	t.Helper()
-	harness.Repair(t, w.tb)
-	for _, h := range w.servers() {
-		if w.apache {
-			w.removeApache(t, h)
-			continue
-		}
-		execIn(t, h, `(units=$(cd /etc/systemd/system && ls -d zkctl-*.service zkctl-*.timer)
-systemctl disable $units; systemctl kill -s KILL $units other; systemctl stop $units other
-rm -rf /etc/zkctl /var/lib/zkctl /var/log/zkctl /etc/systemd/system/zkctl-*; systemctl daemon-reload; systemctl reset-failed) 2>/dev/null; :`)
-	}
-	if w.apache {
+	harness.ExecAll(t, w.Servers, `(systemctl kill -s KILL zookeeper other; systemctl stop zookeeper other) 2>/dev/null
+rm -rf /etc/zookeeper /var/lib/zookeeper /var/log/zookeeper`)
+	if w.Wipe(t, w.Servers...); w.apache {
 		w.installApache(t)
 	} else {
-		w.install(t)
+		w.inventory(t, nil)
+		w.OK(t, "install", "-i", inv, "--yes")
 	}
-	w.write(t, 250, 100, w.servers()...)
-	w.broken, w.worn = false, false
-}
-
-// hostLogs returns the processes and the last lines of the logs of the hosts.
-func (w *world) hostLogs() string {
-	const script = `ps -eo pid,etime,stat,args | grep -E '[z]kctl|[j]ava' | cut -c1-150; ls -l "$2" "$2"/version-2 | tail -n 40; cat "$1"
-tail -n 30 "$3"; journalctl -u zookeeper -u 'zkctl-*' -n 20 --no-pager -o short-iso; :`
-	return harness.Logs(w.servers(), script, w.config, w.data, w.logFile)
+	w.noFindings(t)
+	w.Fill(t, 250, 100, w.Servers...)
 }
