@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 )
 
 // Each server has a writer that stays with it, and an idle lock holder that may move to another.
@@ -22,8 +23,7 @@ const (
 
 type clients struct {
 	e       *Ensemble
-	stop    context.CancelFunc
-	running sync.WaitGroup
+	writers []*hostclient.Writer
 	holders map[int]*client.Client // by their first server, like the maps below
 
 	mu            sync.Mutex
@@ -34,18 +34,21 @@ type clients struct {
 // startClients returns when all clients work. Close them also after an error.
 func (e *Ensemble) startClients(ctx context.Context) (*clients, error) {
 	c := &clients{e: e, holders: map[int]*client.Client{}, writes: map[int][]time.Time{}, lost: map[int]bool{}, doubled: map[int]bool{}}
-	ctx, c.stop = context.WithCancel(ctx)
 	for sid := range e.servers {
 		if err := c.hold(ctx, sid); err != nil {
 			return c, fmt.Errorf("take a lock on server %d: %w", sid, err)
 		}
 	}
 	for sid := range e.servers {
-		c.running.Go(func() {
-			for sleep(ctx, WriteEvery) == nil {
-				c.write(ctx, sid)
-			}
-		})
+		c.writers = append(c.writers, hostclient.NewWriter(hostclient.Options{
+			Client: client.Config{Servers: []string{e.addr(sid)}, Timeout: 40 * time.Second, Dial: e.net.Node(0).Dial},
+			Root:   "/writes", Pause: WriteEvery, Steady: true,
+			Value: func(string) []byte { return make([]byte, WriteSize) },
+			Then: func(ctx context.Context, writer *client.Client, w hostclient.Write) error {
+				c.written(ctx, sid, writer, w)
+				return nil
+			},
+		}))
 	}
 	return c, c.settle(ctx)
 }
@@ -85,28 +88,22 @@ func (c *clients) hold(ctx context.Context, sid int) error {
 	return err
 }
 
-// write writes through a server, and looks for free locks, for as long as one session lasts.
-func (c *clients) write(ctx context.Context, sid int) {
-	writer, err := client.Open(ctx, client.Config{Servers: []string{c.e.addr(sid)}, Timeout: 40 * time.Second, Dial: c.e.net.Node(0).Dial})
-	if err != nil {
-		return
+// written records a write through a server, and looks for free locks. It deletes the znode, because the time that a server
+// needs to catch up must not depend on how long the clients have run.
+func (c *clients) written(ctx context.Context, sid int, writer *client.Client, w hostclient.Write) {
+	times := []time.Time{w.At}
+	if writer.Delete(ctx, w.Path, client.AnyVersion) == nil {
+		times = append(times, time.Now())
 	}
-	defer writer.Leave()
-	for writer.Err() == nil && sleep(ctx, WriteEvery) == nil {
-		if _, err := writer.Set(ctx, "/", make([]byte, WriteSize), -1); err != nil {
-			continue
+	locks, _, err := writer.Children(ctx, "/")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.writes[sid] = append(c.writes[sid], times...)
+	for first, holder := range c.holders {
+		if err == nil && !slices.Contains(locks, lockName(first)) {
+			c.lost[first] = true
+			c.doubled[first] = c.doubled[first] || holder.Session().State == client.Connected
 		}
-		written := time.Now()
-		locks, _, err := writer.Children(ctx, "/")
-		c.mu.Lock()
-		c.writes[sid] = append(c.writes[sid], written)
-		for first, holder := range c.holders {
-			if err == nil && !slices.Contains(locks, lockName(first)) {
-				c.lost[first] = true
-				c.doubled[first] = c.doubled[first] || holder.Session().State == client.Connected
-			}
-		}
-		c.mu.Unlock()
 	}
 }
 
@@ -147,8 +144,9 @@ func (c *clients) result(victim int, since time.Time) Result {
 }
 
 func (c *clients) close() {
-	c.stop()
-	c.running.Wait()
+	for _, w := range c.writers {
+		w.Close()
+	}
 	for _, holder := range c.holders {
 		holder.Leave()
 	}

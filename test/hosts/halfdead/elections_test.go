@@ -21,6 +21,7 @@ import (
 // TestUnreachableWinner: server 3 has the best vote after a restart of all servers, but nobody can connect to its quorum port.
 func TestUnreachableWinner(t *testing.T) {
 	testbed.Need(t)
+	t.Parallel()
 	for name, block := range map[string]func(t *testing.T, e *Ensemble, verb string){
 		"drop": func(t *testing.T, e *Ensemble, verb string) { rule(t, e, 3, verb+" ipproto tcp sport 2888 blackhole") },
 		"reject": func(t *testing.T, e *Ensemble, verb string) {
@@ -44,9 +45,7 @@ func TestUnreachableWinner(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if name != "drop" {
-				sample.Omit(t)
-			}
+			sample.Case(t, name == "drop")
 			t.Parallel()
 			e, ctx := start(t, Options{Servers: 3}), t.Context()
 			for sid := range e.servers {
@@ -140,6 +139,7 @@ func reportsPortOf(t *testing.T, e *Ensemble, sid int) bool {
 // TestLeaderKeepsOneFollower: of five servers one is dead, and the leader is cut off from two others.
 func TestLeaderKeepsOneFollower(t *testing.T) {
 	testbed.Need(t)
+	sample.Case(t, true)
 	t.Parallel()
 	e, ctx := start(t, Options{Servers: 5}), t.Context()
 	before, err := e.awaitLeader(ctx, 0)

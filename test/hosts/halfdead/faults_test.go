@@ -67,6 +67,7 @@ type outcome struct {
 
 func TestFaults(t *testing.T) {
 	testbed.Need(t)
+	t.Parallel()
 	const gone, link, disk = "server-unreachable", "link-unsteady", "disk-stalled"
 	outcomes := map[string]outcome{
 		"killed": {finding: gone}, "power": {finding: gone, silent: true}, "frozen": {finding: gone, silent: true},
@@ -80,9 +81,7 @@ func TestFaults(t *testing.T) {
 		run := func(variant string, o Options) {
 			name := f.Name + "-" + variant
 			t.Run(name, func(t *testing.T) {
-				if !slices.Contains([]string{"power-tls", "thawed-3", "follower-disk-3", "disk-and-election-3"}, name) {
-					sample.Omit(t)
-				}
+				sample.Case(t, name == "power-tls" || name == "thawed-3" || name == "follower-disk-3")
 				t.Parallel()
 				checkFault(t, start(t, f.Options(o)), f, outcomes[f.Name])
 			})

@@ -23,10 +23,10 @@ var (
 
 // TestStability makes servers slow, but not faulty. None of them may leave its leader.
 func TestStability(t *testing.T) {
-	sample.Omit(t)
 	testbed.Need(t)
 	o := Options{Servers: 3, realDisk: true}
 	t.Run("busy", func(t *testing.T) {
+		sample.Long(t)
 		e := start(t, o)
 		for range 4 {
 			p, err := startProcess(exec.Command("sh", "-c", "while :; do :; done"))
@@ -36,6 +36,7 @@ func TestStability(t *testing.T) {
 		endure(t, e, 1000, 0)
 	})
 	t.Run("slow-link", func(t *testing.T) {
+		sample.Long(t)
 		e, slow := start(t, o), testbed.Shape{Delay: 75 * time.Millisecond, Loss: 0.01}
 		for sid := range e.servers {
 			must(t, e.shape(t.Context(), sid, slow, slow))
@@ -43,6 +44,7 @@ func TestStability(t *testing.T) {
 		endure(t, e, 1000, 50)
 	})
 	t.Run("snapshots", func(t *testing.T) {
+		sample.Long(t)
 		if endure(t, start(t, o), *znodes, 0) == 0 {
 			t.Error("the leader wrote no snapshot: choose a longer DURATION")
 		}
