@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 const (
@@ -27,26 +28,23 @@ done`
 // TestClockSteps steps the clock of an ensemble, while a client of each server writes and another one only holds an ephemeral
 // znode. All must keep their connections, and the leader its term. An abandoned session must still expire on time.
 func TestClockSteps(t *testing.T) {
+	sample.Long(t)
 	g := newBareGuest(t, ensembleOfThree)
 	g.powerOn(t)
 	client := gozk.Client{Timeout: sessionTimeout}
 	var idle []*zk.Conn
-	var loads []load
-	var failures []<-chan error
-	var stops []func()
+	var writers []*writer
 	for i := range 3 {
 		idle = append(idle, g.connect(t, client, 2181+i))
 		gozk.Create(t, idle[i], fmt.Sprint("/idle", i), "", zk.FlagEphemeral)
 	}
 	for i := range 3 {
-		loads = append(loads, newLoad(t, idle[i], i, 1))
-		stop, failed := loads[i].start(g.connect(t, client, 2181+i))
-		stops, failures = append(stops, stop), append(failures, failed)
+		writers = append(writers, startWriter(t, g.clientConfig(2181+i, sessionTimeout), fmt.Sprint("/w", i)))
 	}
 	epoch := statOf(t, idle[0], "/idle0").Czxid >> 32
 
 	for step, ahead := range []time.Duration{3 * time.Hour, -3 * time.Hour, 20 * year, -20 * year, 0} {
-		before := []int64{loads[0].acked(), loads[1].acked(), loads[2].acked()}
+		before := []int{acked(writers[0]), acked(writers[1]), acked(writers[2])}
 		abandoned := g.abandonSession(t, 2181+step%3, "/abandoned")
 		date := time.Now().Add(ahead)
 		fmt.Fprintf(g.keyboard, "date -s @%d && echo step $((%d))\n", date.Unix(), step)
@@ -61,27 +59,25 @@ func TestClockSteps(t *testing.T) {
 			t.Fatalf("at %v, an abandoned session of %v lasted %v", date, sessionTimeout, lasted)
 		}
 		for i, conn := range idle {
-			if len(failures[i]) > 0 {
-				t.Fatalf("at %v, a write to server %d: %v", date, i+1, <-failures[i])
-			}
-			if owner := statOf(t, conn, fmt.Sprint("/idle", i)).EphemeralOwner; owner != conn.SessionID() || loads[i].acked() == before[i] {
+			writers[i].wantNoFailure(t)
+			if owner := statOf(t, conn, fmt.Sprint("/idle", i)).EphemeralOwner; owner != conn.SessionID() || acked(writers[i]) == before[i] {
 				t.Errorf("at %v, server %d has lost a session, or takes no writes", date, i+1)
 			}
-			last := statOf(t, conn, loads[i][0].path())
+			last := statOf(t, conn, writers[i].Root)
 			if written := time.UnixMilli(last.Mtime); last.Mzxid>>32 != epoch || written.Sub(date).Abs() > 10*time.Minute {
 				t.Errorf("the last write has the epoch %d and the time %v, want %d and about %v", last.Mzxid>>32, written, epoch, date)
 			}
 		}
 		t.Logf("at %s, the abandoned session lasted %v", date.Format(time.DateTime), lasted.Round(time.Millisecond))
 	}
-	for i, l := range loads {
-		stops[i]()
-		for server, conn := range idle {
-			if lost := l.lost(t, conn); lost > 0 {
-				t.Errorf("server %d lacks %d writes that server %d has acknowledged", server+1, lost, i+1)
-			}
+	for i, w := range writers {
+		w.Halt()
+		t.Logf("server %d has acknowledged %d writes", i+1, acked(w))
+	}
+	for i := range 3 {
+		if lost := g.lostOn(t, 2181+i, writers); lost != nil {
+			t.Errorf("server %d: %v", i+1, lost)
 		}
-		t.Logf("server %d has acknowledged %d writes", i+1, l.acked())
 	}
 }
 

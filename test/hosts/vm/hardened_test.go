@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -19,18 +20,19 @@ const confirmed = " -i hosts.yaml --yes --timeout 5m"
 
 // TestInstall has an ensemble of the guest and two hosts of the testbed, which meet the guest's firewall.
 func TestInstall(t *testing.T) {
+	sample.Long(t)
 	s := bootServer(t, testbed.Options{Hosts: 2, NoSync: true})
-	s.inventory(fmt.Sprintf(`paths: {baseDir: /srv/zk, binary: /srv/zk/bin/zkctl}
+	s.f.Write(t, "hosts.yaml", fmt.Sprintf(`paths: {baseDir: /srv/zk, binary: /srv/zk/bin/zkctl}
 backup: {dir: /srv/backups}
-hosts: [{name: guest, address: %s}, {name: h1, address: %s}, {name: h2, address: %s}]`, guestAddr, s.tb.Host(0).Addr, s.tb.Host(1).Addr))
+hosts: [{name: guest, address: %s}, {name: h1, address: %s}, {name: h2, address: %s}]`, guestAddr, s.f.Host(0).Addr, s.f.Host(1).Addr))
 
-	refusal := s.tryZkctl(1, "install"+confirmed)
+	refusal := s.f.Expect(t, 1, "zkctl install"+confirmed).All()
 	s.sh("test ! -e /srv/zk")
 	s.typeAdvice(refusal, `firewall-cmd .*--reload`)
-	testutil.Contains(t, s.zkctl("install"+confirmed), "let fapolicyd trust it", "SELinux type bin_t", "HEALTHY")
+	s.zkctl("install"+confirmed, "let fapolicyd trust it", "SELinux type bin_t", "HEALTHY")
 	s.wantTrusted("/srv/zk/bin/zkctl")
 	s.create("/kept")
-	testutil.Contains(t, s.zkctl("plan -i hosts.yaml"), "othing to")
+	s.zkctl("plan -i hosts.yaml", "othing to")
 
 	s.reboot()
 	s.wantZnode("/kept")
@@ -38,8 +40,8 @@ hosts: [{name: guest, address: %s}, {name: h1, address: %s}, {name: h2, address:
 systemctl start zkctl-guest-purge.service zkctl-guest-backup.service
 find /srv/backups -name '*.tar.gz' | grep .`)
 
-	next := testutil.WriteFile(t, filepath.Join(s.dir, "next"), string(testutil.ReadFile(t, cli.Binary(t)))+"another build", 0o755)
-	testutil.Contains(t, s.zkctl("upgrade --binary "+next+confirmed), "let fapolicyd trust it")
+	next := testutil.WriteFile(t, filepath.Join(s.f.Dir, "next"), string(testutil.ReadFile(t, cli.Binary(t)))+"another build", 0o755)
+	s.zkctl("upgrade --binary "+next+confirmed, "let fapolicyd trust it")
 	s.wantTrusted("/srv/zk/bin/zkctl", "/srv/zk/bin/zkctl.previous")
 	s.zkctl("backup -i hosts.yaml --only guest --to .") // with a temporary copy, because the host has another build
 	s.wantTrusted("/srv/zk/bin/zkctl", "/srv/zk/bin/zkctl.previous")
@@ -48,7 +50,7 @@ find /srv/backups -name '*.tar.gz' | grep .`)
 	s.wantZnode("/kept")
 
 	s.sh("rm " + trustFile + "; systemctl restart fapolicyd") // as if it had come after zkctl
-	testutil.Contains(t, s.zkctl("install"+confirmed), "let fapolicyd trust /srv/zk/bin/zkctl")
+	s.zkctl("install"+confirmed, "let fapolicyd trust /srv/zk/bin/zkctl")
 	s.wantTrusted("/srv/zk/bin/zkctl")
 
 	s.zkctl("uninstall" + confirmed)
@@ -57,15 +59,16 @@ find /srv/backups -name '*.tar.gz' | grep .`)
 }
 
 func TestInstallWithoutRoot(t *testing.T) {
+	sample.Long(t)
 	s := bootServer(t, testbed.Options{Hosts: 1, Spare: 1})
-	s.inventory(`name: own
+	s.f.Write(t, "hosts.yaml", `name: own
 ssh: {user: plain, sudo: false}
 paths: {baseDir: /home/plain/zk, binary: /home/plain/zk/bin/zkctl}
 service: {user: plain, manager: builtin, profile: false}
-hosts: [{name: guest, address: ` + guestAddr + `}]`)
+hosts: [{name: guest, address: `+guestAddr+`}]`)
 	const advice = `realpath .* --update`
 	warning := s.zkctl("plan -i hosts.yaml")
-	testutil.Contains(t, s.tryZkctl(1, "install"+confirmed), "fapolicyd must trust it")
+	s.f.Expect(t, 1, "zkctl install"+confirmed, "fapolicyd must trust it")
 	s.typeAdvice(warning, advice)
 	s.await(t, "fapolicyd's update", func() bool {
 		return strings.Contains(s.sh("timeout 3 fapolicyd-cli --dump-db | grep plain || :"), "zkctl")
@@ -79,6 +82,7 @@ hosts: [{name: guest, address: ` + guestAddr + `}]`)
 // TestMigrate has Debian's Apache ZooKeeper, with a cleanup job in /etc/crontab. The migration edits that file, and cron
 // ignores it if it has the wrong label.
 func TestMigrate(t *testing.T) {
+	sample.Long(t)
 	s := bootServer(t, testbed.Options{Hosts: 1, Spare: 1})
 	s.sh(`cat >>/etc/crontab <<END
 0 3 29 2 * zookeeper /usr/share/zookeeper/bin/zkCleanup.sh /var/lib/zookeeper -n 5
@@ -126,10 +130,6 @@ systemctl enable zookeeper; systemctl start zookeeper`)
 		t.Errorf("/etc/crontab or the labels differ. Now:\n%s\nbefore:\n%s", now, before)
 	}
 	s.wantNoDenials()
-}
-
-func (s *server) inventory(text string) {
-	testutil.WriteFile(s.t, filepath.Join(s.dir, "hosts.yaml"), text+"\n", 0o644)
 }
 
 // typeAdvice runs each command with a pattern in the output of zkctl, as root on the guest.

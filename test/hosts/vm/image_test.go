@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var enabled = flag.Bool("vm", false, "boot guests under qemu")
@@ -42,5 +43,6 @@ func image(t *testing.T) string {
 }
 
 func TestImage(t *testing.T) {
+	sample.Long(t)
 	t.Logf("the guest has\n%s", testutil.ReadFile(t, filepath.Join(image(t), "versions")))
 }

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -13,18 +14,20 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var cuts = flag.Int("vm.cuts", 20, "number of power cuts")
 
 // TestPowerCuts has a server on each file system. They change their logs and write snapshots all the time.
 func TestPowerCuts(t *testing.T) {
+	sample.Long(t)
 	p := newPowered(t, "snapCount=40")
 	for cut := 1; cut <= *cuts; cut++ {
 		p.cutUnderWrites(t)
 		for _, s := range p.servers {
-			if s.lost > 0 {
-				t.Errorf("cut %d: %s has lost %d acknowledged writes", cut, s.fs, s.lost)
+			if s.lost != nil {
+				t.Errorf("cut %d: %s: %v", cut, s.fs, s.lost)
 			}
 		}
 		if t.Failed() {
@@ -33,7 +36,7 @@ func TestPowerCuts(t *testing.T) {
 	}
 	for _, s := range p.servers {
 		found := regexp.MustCompile(s.fs + ` has (\d+) snapshots`).FindStringSubmatch(p.output())
-		t.Logf("%s, and %d acknowledged writes", found[0], s.load.acked())
+		t.Logf("%s, and %d acknowledged writes", found[0], acked(s.writers...))
 		if n, _ := strconv.Atoi(found[1]); n <= *cuts {
 			t.Errorf("%s: too few to meet the cuts", found[0])
 		}
@@ -42,10 +45,11 @@ func TestPowerCuts(t *testing.T) {
 
 // TestPowerCutWithoutSync shows that a cut loses what was not synced.
 func TestPowerCutWithoutSync(t *testing.T) {
+	sample.Long(t)
 	p := newPowered(t, "forceSync=no")
 	p.cutUnderWrites(t)
 	for _, s := range p.servers {
-		if s.lost == 0 {
+		if s.lost == nil {
 			t.Errorf("%s has lost nothing, so the cuts prove nothing", s.fs)
 		}
 	}
@@ -58,12 +62,11 @@ type powered struct {
 }
 
 type diskServer struct {
-	fs     string
-	port   int
-	disk   *disk
-	load   load
-	failed <-chan error // of the writers
-	lost   int64        // acknowledged writes, by the last cut
+	fs      string
+	port    int
+	disk    *disk
+	writers []*writer // of all boots
+	lost    error     // what the last cut has done to the acknowledged writes
 }
 
 var patient = gozk.Client{Timeout: 40 * time.Second}
@@ -83,45 +86,37 @@ serve /$fs/on-$fs clientPort=%d %s
 	}
 	p.guest = newBareGuest(t, script, args...)
 	p.powerOn(t)
-	for _, s := range p.servers {
-		conn := p.connect(t, patient, s.port)
-		s.load = newLoad(t, conn, 0, 6)
-		conn.Close()
-	}
 	return p
 }
 
-// cutUnderWrites cuts the power at some point after 50 writes to each server, boots the guest, and counts the lost writes.
+// cutUnderWrites cuts the power at some point after 50 writes to each server, boots the guest, and looks for lost writes.
 func (p *powered) cutUnderWrites(t *testing.T) {
 	t.Helper()
-	var stops []func()
-	goals := make(map[*diskServer]int64)
+	var running []*writer
+	goals := make(map[*diskServer]int)
 	for _, s := range p.servers {
-		goals[s] = s.load.acked() + 50 + rand.Int64N(100)
-		stop, failed := s.load.start(p.connect(t, patient, s.port))
-		stops, s.failed = append(stops, stop), failed
+		goals[s] = acked(s.writers...) + 50 + rand.IntN(100)
+		p.connect(t, patient, s.port).Close() // it waits for the boot
+		for range 6 {
+			w := startWriter(t, p.clientConfig(s.port, patient.Timeout), fmt.Sprint("/w", len(s.writers)))
+			s.writers, running = append(s.writers, w), append(running, w)
+		}
 	}
 	p.await(t, "writes", func() bool {
-		enough := true
-		for s, goal := range goals {
-			if len(s.failed) > 0 {
-				t.Fatalf("a write to %s before the cut: %v", s.fs, <-s.failed)
-			}
-			enough = enough && s.load.acked() >= goal
+		for _, w := range running {
+			w.wantNoFailure(t)
 		}
-		return enough
+		return !slices.ContainsFunc(p.servers, func(s *diskServer) bool { return acked(s.writers...) < goals[s] })
 	})
 	p.cutPower()
-	var sectors []int
-	for i, s := range p.servers {
-		stops[i]()
-		sectors = append(sectors, s.disk.losePower(t))
+	for _, w := range running {
+		w.leave()
+	}
+	for _, s := range p.servers {
+		t.Logf("%s: the disk lost %d sectors after %d acknowledged writes", s.fs, s.disk.losePower(t), acked(s.writers...))
 	}
 	p.powerOn(t)
-	for i, s := range p.servers {
-		conn, acked := p.connect(t, patient, s.port), s.load.acked()
-		s.lost = s.load.lost(t, conn)
-		conn.Close()
-		t.Logf("%s: the disk lost %d sectors, and the server %d of %d acknowledged writes", s.fs, sectors[i], s.lost, acked)
+	for _, s := range p.servers {
+		s.lost = p.lostOn(t, s.port, s.writers)
 	}
 }

@@ -1,8 +1,6 @@
 package vm
 
 import (
-	"errors"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,8 +9,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/cli"
-	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -20,8 +17,7 @@ import (
 type server struct {
 	*guest
 	t     *testing.T
-	tb    *testbed.Testbed
-	dir   string // of the operator
+	f     *fixture.Fixture
 	login *ssh.Client
 }
 
@@ -41,10 +37,10 @@ END`
 
 func bootServer(t *testing.T, o testbed.Options) *server {
 	root := image(t) + "/root.img"
-	s := &server{t: t, tb: harness.Boot(t, o), dir: t.TempDir()}
-	testutil.AppendFile(t, s.tb.KnownHosts(), guestAddr+" "+string(testutil.ReadFile(t, image(t)+"/host_key.pub")))
-	s.guest = newGuest(t, s.tb.Controller(), bootDebian, "security=selinux audit=1 audit_backlog_limit=8192 systemd.default_timeout_start_sec=600",
-		map[string]string{"key": string(testutil.ReadFile(t, s.tb.KeyFile()+".pub"))}, "-m", "2048", "-drive", "if=virtio,format=raw,snapshot=on,file="+root)
+	s := &server{t: t, f: fixture.Boot(t, o).Case(t)}
+	testutil.AppendFile(t, s.f.KnownHosts(), guestAddr+" "+string(testutil.ReadFile(t, image(t)+"/host_key.pub")))
+	s.guest = newGuest(t, s.f.Controller(), bootDebian, "security=selinux audit=1 audit_backlog_limit=8192 systemd.default_timeout_start_sec=600",
+		map[string]string{"key": string(testutil.ReadFile(t, s.f.KeyFile()+".pub"))}, "-m", "2048", "-drive", "if=virtio,format=raw,snapshot=on,file="+root)
 	t.Cleanup(func() {
 		if s.login == nil {
 			return
@@ -65,7 +61,7 @@ func bootServer(t *testing.T, o testbed.Options) *server {
 func (s *server) awaitBoot(former string) {
 	s.t.Helper()
 	began := time.Now()
-	key, err := ssh.ParsePrivateKey(testutil.ReadFile(s.t, s.tb.KeyFile()))
+	key, err := ssh.ParsePrivateKey(testutil.ReadFile(s.t, s.f.KeyFile()))
 	testutil.Must(s.t, err)
 	hostKey, _, _, _, err := ssh.ParseAuthorizedKey(testutil.ReadFile(s.t, image(s.t)+"/host_key.pub"))
 	testutil.Must(s.t, err)
@@ -129,23 +125,10 @@ func (s *server) sh(script string) string {
 	return out
 }
 
-// tryZkctl runs a command of the operator, which must exit with a status.
-func (s *server) tryZkctl(status int, line string) string {
+// zkctl runs a command of the operator, which must succeed and print some texts.
+func (s *server) zkctl(line string, texts ...string) string {
 	s.t.Helper()
-	began := time.Now()
-	cmd := s.ctl.Command(s.t.Context(), "sh", "-c", `exec timeout 20m "$0" `+line, cli.Binary(s.t))
-	cmd.Dir, cmd.Env = s.dir, []string{"HOME=" + s.tb.Home(), "PATH=" + os.Getenv("PATH")}
-	out, err := cmd.CombinedOutput()
-	s.t.Logf("$ zkctl %s # %v\n%s", line, time.Since(began).Round(time.Second), out)
-	if cmd.ProcessState.ExitCode() != status {
-		s.t.Fatal(errors.Join(errors.New("unexpected exit status"), err))
-	}
-	return string(out)
-}
-
-func (s *server) zkctl(line string) string {
-	s.t.Helper()
-	return s.tryZkctl(0, line)
+	return s.f.Expect(s.t, 0, "zkctl "+line, texts...).All()
 }
 
 // wantNoDenials looks in the audit log of all boots for denials by SELinux that concern zkctl or the files that it changes.

@@ -2,32 +2,32 @@ package vm
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
-	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
-
-	"github.com/go-zookeeper/zk"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
+	"github.com/zkctl/zkctl/pkg/client"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 )
 
-// A writer changes the value of its znode again and again. Each write also creates a child with its number, so that a later
-// write cannot hide the loss of an earlier one.
+// A writer creates znodes with values. After each, one multi empties the znode before it and sets the root, whose version so
+// counts the empty znodes. Otherwise the values would fill the guest's memory.
 type writer struct {
-	id    int
-	acked atomic.Int64 // writes so far
+	*hostclient.Writer
+	emptied atomic.Int32 // multis that were acknowledged
+	refused atomic.Bool  // a multi has failed
 }
 
-func (w *writer) path() string { return fmt.Sprint("/w", w.id) }
-
-// value returns the value of a write: up to 512 KiB, and mostly small. Some are zeros, like the unused part of a log.
-func (w *writer) value(n int64) []byte {
-	r := rand.New(rand.NewPCG(uint64(w.id), uint64(n)))
+// value returns the value of a znode: up to 512 KiB, and mostly small. Some are zeros, like the unused part of a log.
+func value(path string) []byte {
+	r := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(path))), 0))
 	bits := r.IntN(14) // the log writes its zeros in advance only between small batches
 	if r.IntN(10) == 0 {
 		bits += 6
@@ -41,79 +41,93 @@ func (w *writer) value(n int64) []byte {
 	return value
 }
 
-// run writes until a write fails.
-func (w *writer) run(conn *zk.Conn) error {
-	for n := w.acked.Load(); ; n = w.acked.Add(1) {
-		_, err := conn.Multi(&zk.CreateRequest{Path: fmt.Sprint(w.path(), "/", n), Acl: zk.WorldACL(zk.PermAll)},
-			&zk.SetDataRequest{Path: w.path(), Data: w.value(n), Version: int32(n)})
-		if err != nil {
+func (g *guest) clientConfig(port int, timeout time.Duration) client.Config {
+	return client.Config{Servers: []string{fmt.Sprint(guestAddr, ":", port)}, Timeout: timeout, Dial: g.ctl.Dial}
+}
+
+// startWriter starts a writer at full speed.
+func startWriter(t *testing.T, cfg client.Config, root string) *writer {
+	w, previous := new(writer), ""
+	w.Writer = hostclient.NewWriter(hostclient.Options{Client: cfg, Root: root, Steady: true, Value: value,
+		Then: func(ctx context.Context, c *client.Client, write hostclient.Write) (err error) {
+			if previous != "" {
+				if _, err = c.Multi(ctx, client.SetOp(previous, nil, 0), client.SetOp(root, nil, w.emptied.Load())); err == nil {
+					w.emptied.Add(1)
+				} else {
+					w.refused.Store(true)
+				}
+			}
+			previous = write.Path
 			return err
-		}
+		}})
+	t.Cleanup(w.leave)
+	return w
+}
+
+// leave ends the writer without a word to its server, which may have no power.
+func (w *writer) leave() {
+	if w.Halt(); w.Session() != nil {
+		w.Session().Leave()
 	}
 }
 
-// lost returns the number of acknowledged writes that a server lacks. It may have one more, whose answer did not arrive.
-func (w *writer) lost(t *testing.T, conn *zk.Conn) (lost int64) {
+// wantNoFailure ends the test if a request has failed, or the writer has lost its connection.
+func (w *writer) wantNoFailure(t *testing.T) {
 	t.Helper()
-	acked := w.acked.Load()
-	_, err := conn.Sync(w.path())
-	testutil.Must(t, err)
-	names, _, err := conn.Children(w.path())
-	if errors.Is(err, zk.ErrNoNode) {
-		return acked
+	if r := w.Report(); r.Unknown+r.Dropped+r.Expired > 0 || w.refused.Load() {
+		t.Fatalf("a write to %s has failed: %+v", w.Client.Servers[0], r)
 	}
+}
+
+// lost returns what a server lacks of the acknowledged writes, or nil. The values that it has must be right in any case.
+func (w *writer) lost(t *testing.T, c *client.Client) error {
+	t.Helper()
+	lost := w.Check(t.Context(), c, w.Acked())
+	if !errors.Is(lost, hostclient.ErrLost) {
+		testutil.Must(t, lost)
+	}
+	have, err := hostclient.List(t.Context(), c, w.Root)
+	if testutil.Must(t, err); len(have) == 0 {
+		return lost
+	}
+	_, root, err := c.Get(t.Context(), w.Root)
 	testutil.Must(t, err)
-	lost = acked
-	for _, name := range names {
-		if n, err := strconv.ParseInt(name, 10, 64); err != nil || n > acked {
-			t.Errorf("%s has the child %s after %d writes", w.path(), name, acked)
-		} else if n < acked {
-			lost--
+	if n := w.emptied.Load(); root.Version < n {
+		lost = errors.Join(lost, fmt.Errorf("%s has the version %d after %d writes", w.Root, root.Version, n))
+	}
+	lastEmpty := ""
+	for _, write := range w.Acked()[:root.Version] {
+		delete(have, lastEmpty)
+		lastEmpty = write.Path
+	}
+	for path := range have {
+		want := value(path)
+		if path == lastEmpty {
+			want = nil
+		}
+		// The ephemeral znode of the writer may expire meanwhile.
+		if got, _, err := c.Get(t.Context(), path); !errors.Is(err, client.ErrNoNode) && (err != nil || !bytes.Equal(got, want)) {
+			t.Errorf("%s has %d bytes, but not the %d that were written (%v)", path, len(got), len(want), err)
 		}
 	}
-	value, stat, err := conn.Get(w.path())
-	testutil.Must(t, err)
-	if n := int64(len(names)); int64(stat.Version) != n || n > 0 && !bytes.Equal(value, w.value(n-1)) {
-		t.Errorf("%s has %d children, but not the value of that write (version %d, %d bytes)", w.path(), n, stat.Version, len(value))
-	}
-	w.acked.Store(int64(len(names)))
 	return lost
 }
 
-// A load is a set of writers that share a client.
-type load []*writer
-
-func newLoad(t *testing.T, conn *zk.Conn, first, writers int) (l load) {
+// lostOn asks the server at a port for the writes of some writers.
+func (g *guest) lostOn(t *testing.T, port int, writers []*writer) (lost error) {
 	t.Helper()
-	for id := first; id < first+writers; id++ {
-		w := &writer{id: id}
-		gozk.Create(t, conn, w.path(), "", 0)
-		l = append(l, w)
+	g.connect(t, patient, port).Close() // it waits for the boot
+	c := zkclient.Visit(t, g.clientConfig(port, patient.Timeout))
+	defer c.Leave()
+	for _, w := range writers {
+		lost = errors.Join(lost, w.lost(t, c))
 	}
-	return l
+	return lost
 }
 
-// start starts the writers. stop closes their client. failed has the errors with which they end.
-func (l load) start(conn *zk.Conn) (stop func(), failed <-chan error) {
-	var wg sync.WaitGroup
-	errs := make(chan error, len(l))
-	for _, w := range l {
-		wg.Go(func() { errs <- w.run(conn) })
-	}
-	return func() { conn.Close(); wg.Wait() }, errs
-}
-
-func (l load) acked() (n int64) {
-	for _, w := range l {
-		n += w.acked.Load()
-	}
-	return n
-}
-
-func (l load) lost(t *testing.T, conn *zk.Conn) (n int64) {
-	t.Helper()
-	for _, w := range l {
-		n += w.lost(t, conn)
+func acked(writers ...*writer) (n int) {
+	for _, w := range writers {
+		n += w.Report().Writes
 	}
 	return n
 }
