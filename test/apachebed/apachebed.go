@@ -2,9 +2,8 @@
 // again when their hosts reboot. Its functions end the test on an error.
 //
 //	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian})
-//	load := b.StartLoad(t)
-//	b.MustOperate(t, "zkctl status --servers h1")
-//	report := load.Verify(t)
+//	b.Expect(t, 0, "zkctl adopt h1 >hosts.yaml")
+//	b.OK(t, "migrate", "-i", "hosts.yaml", "--yes")
 //
 // The command in cmd/apachebed keeps an ensemble running for manual trials.
 package apachebed
@@ -14,19 +13,16 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -52,9 +48,6 @@ const (
 	ClientKeytab = "/root/app.keytab" // on the operator's host, with Options.Kerberos
 )
 
-// patience limits each wait for servers, on a busy machine.
-const patience = 2 * time.Minute
-
 // Options describe an ensemble.
 type Options struct {
 	Layout  Layout
@@ -73,49 +66,37 @@ type Options struct {
 	Flags  []string // more options for the JVM, without spaces or quotes
 }
 
-// A Bed is a testbed with an ensemble. The server on h1 has the ID 1, and so on. The last host is the operator's.
+// A Bed is a fixture with an ensemble. The server on h1 has the ID 1, and so on. Servers has only the hosts of Apache's servers.
 type Bed struct {
-	*testbed.Testbed
-	Servers  []*testbed.Host // a test that changes the members updates this list
-	Operator *testbed.Host
-	Site     Site
-	KDC      *kdc.KDC     // nil without Options.Kerberos
-	Login    *client.SASL // nil if clients need not log in
+	*fixture.Fixture
+	Site Site
+	KDC  *kdc.KDC // nil without Options.Kerberos
 
-	options  Options
-	equipped sync.Once
+	options Options
 }
 
-// Start boots hosts, installs the servers and waits until they serve. All of it ends with the test.
+// Start boots hosts, installs the servers and waits until they serve. The last host is the operator's. The bed is the fixture
+// of the test's case, and ends with it. The test package needs [github.com/zkctl/zkctl/test/ensemble.Main].
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
-	o.Servers = cmp.Or(o.Servers, 3)
 	o.check(t)
-	testbed.Need(t)
 	flavour := testbed.Systemd
 	if o.Plain {
 		flavour = testbed.Plain
 	}
-	tb := harness.Boot(t, testbed.Options{Hosts: o.Servers + o.Empty + 1, Flavour: flavour, NoSync: true, BootTimeout: patience})
-	b := newBed(tb, o)
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(b.Logs())
-		}
-	})
-	b.start(t)
-	return b
+	f := fixture.Boot(t, testbed.Options{Hosts: o.servers() + o.Empty + 1, Flavour: flavour, NoSync: true})
+	return start(t, f.WithOperator(t).Case(t), o)
 }
 
-// Install is like [Start], but uses the first hosts of a testbed that the caller has booted and will close.
+// Install is like [Start], but uses the first hosts of a testbed that the caller has booted and will close. The operator works
+// on the controller.
 func Install(t *testing.T, tb *testbed.Testbed, o Options) *Bed {
 	t.Helper()
-	o.Servers = cmp.Or(o.Servers, 3)
 	o.check(t)
-	b := newBed(tb, o)
-	b.start(t)
-	return b
+	return start(t, fixture.On(t, tb), o)
 }
+
+func (o Options) servers() int { return cmp.Or(o.Servers, 3) }
 
 func (o Options) check(t *testing.T) {
 	t.Helper()
@@ -129,51 +110,29 @@ func (o Options) check(t *testing.T) {
 	}
 }
 
-func newBed(tb *testbed.Testbed, o Options) *Bed {
-	hosts, site := tb.Hosts(), sites()[o.Layout]
-	if o.Plain {
-		site.Unit = ""
-	}
-	return &Bed{Testbed: tb, Servers: hosts[:o.Servers:o.Servers], Operator: hosts[len(hosts)-1], Site: site, options: o}
-}
-
 // start installs the servers and waits until they serve.
-func (b *Bed) start(t *testing.T) {
+func start(t *testing.T, f *fixture.Fixture, o Options) *Bed {
 	t.Helper()
-	o := b.options
+	b := &Bed{Fixture: f, Site: sites()[o.Layout], options: o}
+	b.Servers = slices.Clip(f.Hosts()[:o.servers()])
+	if o.Plain {
+		b.Site.Unit = ""
+	}
 	if o.SASL {
-		b.Login = &client.SASL{User: SASLUser, Password: SASLPassword}
+		b.SASL = &client.SASL{User: SASLUser, Password: SASLPassword}
 	}
 	if o.Kerberos {
 		b.startKerberos(t)
 	}
 	b.install(t, software(t, o))
 	b.WaitServing(t)
+	return b
 }
 
 // IsServer reports whether the content of /proc/PID/cmdline is that of a server of Apache ZooKeeper.
 func IsServer(cmdline []byte) bool {
 	words := strings.Split(string(cmdline), "\x00")
 	return path.Base(words[0]) == "java" && slices.Contains(words, "org.apache.zookeeper.server.quorum.QuorumPeerMain")
-}
-
-// Operate runs a shell script in /root on the operator's host, which has the program under test as zkctl. It returns the
-// standard output and standard error together. The error wraps an [os/exec.ExitError] if the script has failed. The first
-// call builds the program, so the test package needs [ensemble.Main].
-func (b *Bed) Operate(t *testing.T, script string) (string, error) {
-	t.Helper()
-	b.equipped.Do(func() { harness.Operator(t, b.Testbed, ensemble.Binary(t), "/usr/local/bin/zkctl") })
-	return b.Operator.Exec(t.Context(), "sh", "-c", "exec 2>&1; cd /root\n"+script)
-}
-
-// MustOperate is like [Bed.Operate], but ends the test if the script fails.
-func (b *Bed) MustOperate(t *testing.T, script string) string {
-	t.Helper()
-	out, err := b.Operate(t, script)
-	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return out
 }
 
 // Reboot reboots the hosts of all servers at once, and waits until they serve again.
@@ -204,7 +163,7 @@ func (b *Bed) Srvr(ctx context.Context, h *testbed.Host) (fourletter.SrvrAnswer,
 func (b *Bed) WaitServing(t *testing.T) *testbed.Host {
 	t.Helper()
 	var leaders []*testbed.Host
-	harness.Within(patience)(t, "all servers serve", func() error {
+	fixture.Eventually(t, "all servers serve", func() error {
 		leaders = nil
 		for _, h := range b.Servers {
 			answer, err := b.Srvr(t.Context(), h)
@@ -223,33 +182,4 @@ func (b *Bed) WaitServing(t *testing.T) *testbed.Host {
 		return nil
 	})
 	return leaders[0]
-}
-
-// ClientConfig returns the configuration of a client on the controller for some hosts, or for all servers. It has the login.
-func (b *Bed) ClientConfig(hosts ...*testbed.Host) client.Config {
-	if len(hosts) == 0 {
-		hosts = b.Servers
-	}
-	cfg := client.Config{Timeout: 20 * time.Second, SASL: b.Login}
-	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, time.Second) // a host that reboots does not answer
-		defer cancel()
-		return b.Controller().Dial(ctx, network, address)
-	}
-	for _, h := range hosts {
-		cfg.Servers = append(cfg.Servers, h.Name+":2181")
-	}
-	return cfg
-}
-
-// Connect opens a session with [Bed.ClientConfig], which lasts until the test ends.
-func (b *Bed) Connect(t *testing.T, hosts ...*testbed.Host) *client.Client {
-	t.Helper()
-	return zkclient.Visit(t, b.ClientConfig(hosts...))
-}
-
-// Logs returns the end of the logs of Apache's servers and of the journals.
-func (b *Bed) Logs() string {
-	return harness.Logs(b.Servers, `[ -z "$1" ] || tail -n 30 $1; ! command -v journalctl >/dev/null || journalctl -n 30`,
-		b.Site.Log)
 }

@@ -2,7 +2,6 @@ package apachebed
 
 import (
 	"errors"
-	"flag"
 	"os"
 	"strings"
 	"testing"
@@ -10,17 +9,15 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-var layouts = flag.Bool("layouts", sample.All(), "run TestLayouts")
+func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
 // TestLayouts starts each layout, and reboots it under load. The tests that use the layouts cover them in CI.
 func TestLayouts(t *testing.T) {
-	if !*layouts {
-		t.Skip("starts many JVMs; run it with -layouts")
-	}
 	for name, c := range map[string]struct {
 		Options
 		version string
@@ -32,11 +29,14 @@ func TestLayouts(t *testing.T) {
 		"PlainOne38": {Options{Layout: Debian, Plain: true, Servers: 1}, "3."},
 	} {
 		t.Run(name, func(t *testing.T) {
+			sample.Omit(t)
 			b := Start(t, c.Options)
 			h := b.Servers[0]
-			load := b.StartLoad(t)
+			writer := b.StartWriter(t)
 			b.Reboot(t)
-			t.Logf("%+v", load.Verify(t))
+			writer.Progress(t)
+			writer.Halt()
+			b.WantWrites(t, writer, writer.Acked(), b.Servers)
 			if answer, err := b.Srvr(t.Context(), h); err != nil || !strings.HasPrefix(answer.Version, c.version) {
 				t.Errorf("the version is %q, want %s: %v", answer.Version, c.version, err)
 			}
@@ -47,10 +47,10 @@ func TestLayouts(t *testing.T) {
 			if b.Site.Log != "" {
 				harness.Exec(t, h, "test -s "+b.Site.Log)
 			}
-			if b.Login != nil {
+			if b.SASL != nil {
 				refusesAnonymous(t, b)
 			}
-			noticesLoss(t, load)
+			noticesLoss(t, b.Session(t), writer)
 			switch {
 			case c.Layout == Tarball34:
 				harness.Exec(t, h, "su zk -c '/opt/zookeeper/bin/zkCleanup.sh -n 10'")
@@ -75,11 +75,10 @@ func refusesAnonymous(t *testing.T, b *Bed) {
 	}
 }
 
-func noticesLoss(t *testing.T, l *Load) {
+func noticesLoss(t *testing.T, c *client.Client, w *hostclient.Writer) {
 	t.Helper()
-	c := l.bed.Connect(t)
-	harness.Must(t, c.Delete(t.Context(), l.root+"/"+l.written[0], -1))
-	if err := l.check(t.Context(), c); err == nil || !strings.Contains(err.Error(), "are lost") {
+	harness.Must(t, c.Delete(t.Context(), w.Acked()[0].Path, -1))
+	if err := w.Check(t.Context(), c, w.Acked()); !errors.Is(err, hostclient.ErrLost) {
 		t.Errorf("after a znode was deleted: %v", err)
 	}
 }

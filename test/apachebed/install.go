@@ -160,8 +160,10 @@ func (b *Bed) startKerberos(t *testing.T) {
 		harness.CopyIn(t, h, b.KDC.Keytab("zookeeper/"+h.Name), "/etc/security/keytabs/zookeeper.keytab", "600")
 	}
 	keytab := b.KDC.Keytab(SASLUser)
-	harness.CopyIn(t, b.Operator, keytab, ClientKeytab, "600")
-	b.Login = &client.SASL{Kerberos: &client.Kerberos{Keytab: keytab, Config: b.relayKDC(t)}}
+	if b.Operator != nil {
+		harness.CopyIn(t, b.Operator, keytab, ClientKeytab, "600")
+	}
+	b.SASL = &client.SASL{Kerberos: &client.Kerberos{Keytab: keytab, Config: b.relayKDC(t)}}
 }
 
 // relayKDC returns the path of a krb5.conf for clients in this process. They dial the KDC from the machine's network, which

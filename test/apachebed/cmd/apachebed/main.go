@@ -42,11 +42,15 @@ func keep(t *testing.T, o apachebed.Options, load bool, program, script string) 
 	}
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	t.Setenv("ZKCTL_TEST_BINARY", program)
 	b := apachebed.Start(t, o)
-	harness.Operator(t, b.Testbed, program, "/usr/local/bin/zkctl")
 	if load {
-		l := b.StartLoad(t)
-		defer func() { _, _ = fmt.Fprintf(os.Stdout, "load: %+v\n", l.Verify(t)) }()
+		w := b.StartWriter(t)
+		defer func() {
+			w.Halt()
+			b.WantWrites(t, w, w.Acked(), b.Servers)
+			_, _ = fmt.Fprintf(os.Stdout, "load: %+v\n", w.Report())
+		}()
 	}
 	ssh := strings.Join(b.Controller().Command(ctx, "ssh", "-F", b.SSHConfig(), "-l", "root").Args, " ")
 	if script != "" {
