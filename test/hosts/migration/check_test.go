@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/apachebed"
@@ -10,15 +9,15 @@ import (
 
 // No old server stops for a JAAS file with which zkctl's cannot start.
 func TestCheckBeforeTheStop(t *testing.T) {
+	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, ":")
-	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
 	j.adopt()
 	const pids = "pgrep -x java"
 	before := j.collect(pids)
 	j.everywhere(`echo 'Unfinished {' >>/etc/zookeeper/conf/jaas.conf`)
-	out, err := j.Operate(t, j.login+"\nzkctl migrate -i hosts.yaml --yes")
-	if err == nil || !strings.Contains(out, "jaas.conf") || j.collect(pids) != before {
-		t.Fatalf("the check did not stop the migration (%v):\n%s", err, out)
+	j.expect(1, "migrate --yes", "jaas.conf")
+	if j.collect(pids) != before {
+		t.Error("an old server has stopped")
 	}
 }
 
@@ -26,10 +25,8 @@ func TestCheckBeforeTheStop(t *testing.T) {
 const changedPassword = `sed -i s/` + apachebed.SASLPassword + `/other/ /etc/zookeeper/conf/jaas.conf`
 
 func TestOwnLoginIsRefused(t *testing.T) {
-	j := &journey{Bed: apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Servers: 1}), t: t}
-	j.everywhere(changedPassword)
-	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
-	j.zkctl("adopt h1 >hosts.yaml")
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Servers: 1}, changedPassword)
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(1, "migrate --yes", "has refused a client", "SASL", "--accept refused-clients")
 	j.runsOn(j.Servers, oldServer)
 }
@@ -44,18 +41,18 @@ END`
 func TestRefusedClientTakesAllServersBack(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, refusedLater)
-	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
+	verify := j.write()
 	j.adopt()
 	j.expect(1, "migrate --yes", "has refused a client", "Going back to Apache ZooKeeper on h")
 	j.runs(oldServer)
 	j.change("migrate --yes --accept refused-clients", ownServer)
-	j.load.Verify(t)
+	verify()
 }
 
 // Something edits the new server's zoo.cfg after its start.
 func TestReviewFails(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Kafka39}, `mkdir /etc/systemd/system/zkctl-h1.service.d
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Servers: 1}, `mkdir /etc/systemd/system/zkctl-h1.service.d
 printf '[Service]\nExecStartPost=+/bin/sed -i s/^tickTime=.*/tickTime=300/ /etc/zkctl/zoo.cfg\n' >/etc/systemd/system/zkctl-h1.service.d/edit.conf`)
-	j.zkctl("adopt h1 >hosts.yaml")
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(3, "migrate --yes", "inventory-differs", "The hosts differ from the inventory")
 }

@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/apachebed"
@@ -28,9 +27,7 @@ func TestFailedChecksKeepApache(t *testing.T) {
 	j.adopt()
 	for _, tc := range []struct{ fault, says string }{{stillBound, "systemd would stop ssh.service"}, {unreadableTree, "compare the tree of"}} {
 		j.everywhere(tc.fault)
-		if out, err := j.Operate(t, "zkctl migrate -i hosts.yaml --yes"); err == nil || !strings.Contains(out, tc.says) {
-			t.Fatalf("want a failure with %q (%v):\n%s", tc.says, err, out)
-		}
+		j.expect(1, "migrate --yes", tc.says)
 		j.everywhere("rm -f /usr/local/bin/systemctl /usr/local/bin/nice; pgrep -x java && test ! -e /etc/zkctl/zoo.cfg")
 	}
 }

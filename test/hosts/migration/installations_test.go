@@ -1,7 +1,6 @@
 package migration
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -10,63 +9,43 @@ import (
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-// startSingle starts one server without load, and runs a script on its host.
-func startSingle(t *testing.T, o apachebed.Options, script string) *journey {
-	t.Helper()
-	sample.Omit(t)
-	o.Servers = 1
-	j := &journey{Bed: apachebed.Start(t, o), t: t}
-	j.everywhere(script)
-	j.WaitServing(t)
-	return j
-}
-
-// expect runs a command with the inventory, and checks its exit status and output.
-func (j *journey) expect(status int, command string, texts ...string) {
-	j.t.Helper()
-	out := j.zkctl(command + " -i hosts.yaml; echo status $?")
-	for _, text := range append(texts, fmt.Sprintf("status %d", status)) {
-		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
-			j.t.Fatalf("zkctl %s does not print %q:\n%s", command, text, out)
-		}
-	}
-}
-
 func TestRisksNeedAcceptance(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Debian}, `systemctl stop zookeeper
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1}, `systemctl stop zookeeper
 cp -a /var/lib/zookeeper /root/data; mount -t tmpfs -o size=2g disk /var/lib/zookeeper; cp -a /root/data/. /var/lib/zookeeper
 systemctl start zookeeper
 echo '/opt/kafka/bin/kafka-server-start.sh || :' >>/etc/init.d/zookeeper
 echo '0 1 1 1 * root tar cf /root/zk.tar /var/lib/zookeeper' >/etc/cron.d/save`)
-	j.zkctl("adopt h1 | sed '/^purge:/,/^$/s/enabled: true/enabled: false/' >hosts.yaml")
+	j.sh("zkctl adopt h1 | sed '/^purge:/,/^$/s/enabled: true/enabled: false/' >hosts.yaml")
 	accept := []string{"--accept /etc/init.d/zookeeper", "--accept /etc/cron.d/save", "--accept purge"}
 	j.expect(1, "migrate --yes", append(accept, "--accept disk", "service.user to zookeeper", "kafka-server-start.sh", "nothing was changed")...)
 	j.everywhere("test ! -e /etc/zkctl")
 
-	j.MustOperate(t, "sed -i 's|/var/lib/zkctl/|/var/lib/zookeeper/zkctl/|; s/user: zkctl/user: zookeeper/' hosts.yaml")
+	j.sh("sed -i 's|/var/lib/zkctl/|/var/lib/zookeeper/zkctl/|; s/user: zkctl/user: zookeeper/' hosts.yaml")
 	j.expect(0, "migrate --yes "+strings.Join(accept, " "), "kafka.service keeps running")
 	j.everywhere("if systemctl stop zookeeper; then exit 1; fi")
 	j.expect(0, "migrate --finish --yes", "Do not delete Apache's directories on h1")
 }
 
 func TestJAASFileWithProperty(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Empty: 1, Flags: []string{"-Dapp.pw=" + apachebed.SASLPassword}},
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, SASL: true, Empty: 1, Flags: []string{"-Dapp.pw=" + apachebed.SASLPassword}},
 		`sed -i 's/`+apachebed.SASLPassword+`/${app.pw}/' /etc/zookeeper/conf/jaas.conf`)
-	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
-	j.zkctl("adopt h1 >hosts.yaml")
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(0, "migrate --yes")
 	j.expect(0, "migrate --finish --yes")
-	j.MustOperate(t, "echo '  - {name: h2, address: h2, id: 2}' >>hosts.yaml")
+	j.sh("echo '  - {name: h2, address: h2, id: 2}' >>hosts.yaml")
 	j.expect(0, "install --yes")
-	j.zkctl("znode create /a --servers h2:2181")
+	j.sh("zkctl znode create /a --servers h2:2181")
 	j.expect(0, "plan", "nothing to do")
-	if out := j.zkctl("doctor -i hosts.yaml || test $? = 3"); strings.Contains(out, "inventory-differs") {
+	if out := j.sh("zkctl doctor -i hosts.yaml || test $? = 3"); strings.Contains(out, "inventory-differs") {
 		t.Error(out)
 	}
 }
 
 func TestQuorumTLSKeepsItsStores(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Debian}, `cd /etc/zookeeper/conf
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1}, `cd /etc/zookeeper/conf
 k='keytool -J-XX:TieredStopAtLevel=1 -noprompt -storetype JKS -storepass secret -alias zk'
 $k -genkeypair -keyalg RSA -keypass secret -dname CN=h1 -ext san=dns:h1 -keystore key.jks
 $k -exportcert -keystore key.jks -file zk.crt
@@ -74,23 +53,25 @@ $k -importcert -keystore trust.jks -file zk.crt
 printf '%s\n' standaloneEnabled=false server.1=h1:2888:3888 sslQuorum=true >>zoo.cfg
 for s in key trust; do printf 'ssl.quorum.%sStore.%s\n' $s location=$PWD/$s.jks $s password=secret; done >>zoo.cfg
 systemctl restart zookeeper`)
-	j.zkctl("adopt h1 >hosts.yaml")
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(0, "migrate --yes", "HEALTHY")
 	j.everywhere("grep -x sslQuorum=true /etc/zkctl/zoo.cfg")
 	j.expect(0, "plan", "nothing to do")
 }
 
 func TestServerWithoutWrites(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Tarball34}, `test -z "$(find /srv/zk -name 'log.*')"`)
-	j.zkctl("adopt h1 >hosts.yaml")
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34, Servers: 1}, `test -z "$(find /srv/zk -name 'log.*')"`)
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(0, "migrate --yes", "backup: ")
 }
 
 func TestOwnerWithoutSudo(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Tarball34}, `rm /etc/rc.local /etc/cron.d/zookeeper-cleanup
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34, Servers: 1}, `rm /etc/rc.local /etc/cron.d/zookeeper-cleanup
 cp -r /root/.ssh /srv/zk; chown -R zk: /srv/zk/.ssh; usermod -p '*' zk
 echo '@reboot /opt/zookeeper/bin/zkServer.sh start' | crontab -u zk -`)
-	j.zkctl("adopt zk@h1 >hosts.yaml")
+	j.sh("zkctl adopt zk@h1 >hosts.yaml")
 	j.expect(0, "znode create /a kept")
 	j.expect(1, "migrate --yes", "--accept crontab")
 	j.everywhere("crontab -u zk -r")
@@ -108,7 +89,7 @@ const reviewed = "doctor has no new finding, and plan has nothing to do"
 func TestSupervisord(t *testing.T) {
 	sample.Omit(t)
 	need.File(t, "/usr/bin/supervisord", "supervisor")
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Kafka39}, `systemctl disable --now kafka-zookeeper
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Servers: 1}, `systemctl disable --now kafka-zookeeper
 rm -r /etc/systemd/system/kafka-zookeeper*; mkdir /var/log/supervisor
 cat >/etc/supervisor/conf.d/streams.conf <<END
 [program:zk]
@@ -129,16 +110,16 @@ END
 systemctl enable --now supervisor`)
 	const broker, file = "supervisorctl pid streams:broker", "cat /etc/supervisor/conf.d/streams.conf"
 	pid, text := j.collect(broker), j.collect(file)
-	j.zkctl("adopt h1 >hosts.yaml")
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(0, "znode create /a kept")
 	j.expect(0, "logs --grep binding", "2181")
 	j.expect(0, "stop --yes")
 	j.everywhere("supervisorctl status streams:zk | grep STOPPED")
 	j.expect(0, "start")
 
-	j.MustOperate(t, "sed -i s/streams:zk/streams:typo/ hosts.yaml")
+	j.sh("sed -i s/streams:zk/streams:typo/ hosts.yaml")
 	j.expect(1, "restart --yes", "no such process", "apache.control")
-	j.MustOperate(t, "sed -i s/streams:typo/streams:zk/ hosts.yaml")
+	j.sh("sed -i s/streams:typo/streams:zk/ hosts.yaml")
 	j.expect(0, "migrate --yes", "streams.conf will skip", reviewed)
 	if j.collect(broker) != pid {
 		t.Error("the other program of the group was restarted")
@@ -157,9 +138,9 @@ systemctl enable --now supervisor`)
 // Each server has a certificate of its own, and requires one of its clients and of the other servers.
 func TestOnlyTLS(t *testing.T) {
 	sample.Omit(t)
-	j := &journey{Bed: apachebed.Start(t, apachebed.Options{Layout: apachebed.Kafka39}), t: t}
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39}, ":")
 	const request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
-	authority := j.MustOperate(t, request+"-subj /CN=ca -keyout - 2>/dev/null")
+	authority := j.sh(request + "-subj /CN=ca -keyout - 2>/dev/null")
 	j.everywhere(`cd /opt/kafka/config; echo '` + authority + `' >ca.key; openssl x509 -in ca.key -out ca.pem
 name=$(hostname | sed s/h3/other.example/)
 ` + request + `-CA ca.pem -CAkey ca.key -subj /CN=$name -addext subjectAltName=DNS:$name -keyout own.key -out own.pem
@@ -171,10 +152,8 @@ quorum=$(sed -n 's/^ssl[.]/ssl.quorum./p' zookeeper.properties)
 printf '%s\n' $quorum sslQuorum=true ssl.quorum.hostnameVerification=false >>zookeeper.properties
 systemctl restart kafka-zookeeper
 timeout 120 sh -c 'until ss -ltn | grep -q :2281; do sleep 0.2; done'`)
-	if out := j.zkctl("adopt h1 >hosts.yaml"); !strings.Contains(out, "a copy of the private key of h1") {
-		t.Errorf("no warning:\n%s", out)
-	}
-	j.MustOperate(t, `! grep -e hush -e insecure hosts.yaml && test "$(stat -c %a .zkctl/tls/*/client.pem)" = 600`)
+	j.Expect(t, 0, "zkctl adopt h1 >hosts.yaml", "a copy of the private key of h1")
+	j.sh(`! grep -e hush -e insecure hosts.yaml && test "$(stat -c %a .zkctl/tls/*/client.pem)" = 600`)
 	j.pids = j.unitPIDs()
 	j.runs(oldServer)
 	j.expect(0, "doctor", "no findings")
@@ -192,9 +171,9 @@ printf '[Service]\nExecStartPost=-/usr/bin/openssl s_client -tls1_2 -connect loc
 
 // monit starts the server, whose data are in /tmp. A reboot deletes them, and with them their fence.
 func TestWatchdogStartsNoEmptyServer(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	need.File(t, "/usr/bin/monit", "monit")
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Kafka39}, `systemctl disable --now kafka-zookeeper
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Servers: 1}, `systemctl disable --now kafka-zookeeper
 rm -r /etc/systemd/system/kafka-zookeeper*; cd /opt/kafka
 sed -i '/^dataLogDir/d; s,^dataDir=.*,dataDir=/tmp/zookeeper,' config/zookeeper.properties
 cat >watch <<'END'
@@ -209,7 +188,7 @@ printf '%s\n' [Service] KillMode=process 'ExecStart=/usr/bin/monit -I -c /opt/ka
 chmod 700 watch monitrc; systemctl daemon-reload; systemctl enable --now monit`)
 	const file = "cat /opt/kafka/config/zookeeper.properties"
 	text := j.collect(file)
-	j.zkctl("adopt h1 >hosts.yaml")
+	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(0, "znode create /a kept")
 	j.expect(1, "migrate --yes", "monit.service", "--accept monit")
 	j.expect(0, "migrate --yes --accept monit")
@@ -228,13 +207,14 @@ if ss -ltn | grep :2181; then exit 1; fi`)
 }
 
 func TestWayBackIsCheckedFirst(t *testing.T) {
-	j := startSingle(t, apachebed.Options{Layout: apachebed.Tarball34}, ":")
-	j.zkctl("adopt h1 | sed '/jute.maxbuffer/s/2097152/4194304/' >hosts.yaml")
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34, Servers: 1}, ":")
+	j.sh("zkctl adopt h1 | sed '/jute.maxbuffer/s/2097152/4194304/' >hosts.yaml")
 	j.expect(0, "migrate --dry-run --accept jute.maxbuffer", "--back would be refused", "jute.maxbuffer is not as in the old server's -D options")
-	j.MustOperate(t, "sed -i s/4194304/2097152/ hosts.yaml")
+	j.sh("sed -i s/4194304/2097152/ hosts.yaml")
 	j.expect(0, "migrate --yes", "--back works")
 
 	// A configuration management system writes the old file again.
-	j.everywhere("sed -i /peerType/d " + j.MustOperate(t, `awk '/^  config: / { printf "%s", $2 }' hosts.yaml`))
+	j.everywhere("sed -i /peerType/d " + j.sh(`awk '/^  config: / { printf "%s", $2 }' hosts.yaml`))
 	j.expect(0, "migrate --yes", "Apache ZooKeeper refuses to start with it")
 }

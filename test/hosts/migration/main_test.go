@@ -1,4 +1,9 @@
 // Package migration tests zkctl with real ensembles of Apache ZooKeeper on the hosts of test/apachebed.
+//
+// The fixture checks the promises of each operation. A journey adds what is special about a migration: which server runs on a
+// host, the units that depend on it, reboots, and the files that the way back must restore.
+//
+// The integration tier runs two cases with one server. The others are in the samples, or run with ZKCTL_TEST_TIER=all.
 package migration
 
 import (

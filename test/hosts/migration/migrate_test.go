@@ -3,7 +3,6 @@ package migration
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -16,15 +15,14 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-var allLayouts = flag.Bool("migration.all", sample.All(), "migrate all layouts, and not only Debian's")
-
 // TestMigrateDebian has required SASL, JVM flags, a purge that keeps 30 snapshots, and units that depend on the server.
 func TestMigrateDebian(t *testing.T) {
+	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, dependents)
-	j.login = "export ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword
 	j.units = []string{"kafka", "bound", "packaged"}
+	verify := j.write()
 	j.adopt()
-	_, err := j.Connect(t).Create(t.Context(), "/closed", nil, client.WithACL(client.ACL{Perms: 1, ID: client.ID{Scheme: "digest", ID: "nobody:none"}}))
+	_, err := j.Session(t).Create(t.Context(), "/closed", nil, client.WithACL(client.ACL{Perms: 1, ID: client.ID{Scheme: "digest", ID: "nobody:none"}}))
 	harness.Must(t, err)
 	flagsAreKept := func() {
 		j.refusesAnonymous()
@@ -33,9 +31,7 @@ func TestMigrateDebian(t *testing.T) {
 	}
 
 	harness.Exec(t, j.Servers[0], dropClientsOnce)
-	if out := j.change("migrate --yes", ownServer); !strings.Contains(out, "trying again after: compare the tree of h1") {
-		t.Errorf("the comparison did not lose its session:\n%s", out)
-	}
+	j.change("migrate --yes", ownServer, "trying again after: compare the tree of h1")
 	flagsAreKept()
 	j.purgeKeeps(30)
 	j.reboot(ownServer)
@@ -52,7 +48,7 @@ rm -rf /etc/zookeeper`)
 	j.runs(ownServer)
 	j.reboot(ownServer)
 	flagsAreKept()
-	j.load.Verify(t)
+	verify()
 }
 
 // dropClientsOnce ends the client connections of a host's new server during the first comparison of its tree, as an
@@ -74,10 +70,10 @@ systemctl enable --now bound packaged`
 
 // TestMigrateTarball34 has a version without container znodes, which rc.local starts.
 func TestMigrateTarball34(t *testing.T) {
-	needAllLayouts(t)
+	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34}, `sed -i '1s/$/ -e/; s|^exit 0|touch /run/later|' /etc/rc.local`)
 	container := func() error {
-		_, err := j.Connect(t).Create(t.Context(), "/container", nil, client.Container)
+		_, err := j.Session(t).Create(t.Context(), "/container", nil, client.Container)
 		return err
 	}
 	refusesContainer := func() {
@@ -86,8 +82,9 @@ func TestMigrateTarball34(t *testing.T) {
 			t.Fatalf("a container znode before --finish: %v", err)
 		}
 	}
+	verify := j.write()
 	j.adopt()
-	j.change("migrate --yes --only h1", "")
+	j.expect(0, "migrate --yes --only h1")
 	j.runsOn(j.Servers[:1], ownServer)
 	j.runsOn(j.Servers[1:], oldServer)
 	refusesContainer()
@@ -105,14 +102,14 @@ func TestMigrateTarball34(t *testing.T) {
 	j.migrate()
 	j.change("migrate --finish --yes", ownServer)
 	harness.Must(t, container())
-	j.load.Verify(t)
+	verify()
 }
 
 // TestMigrateKafka39 has a unit with Restart=always, and Kerberos for clients and between the servers.
 func TestMigrateKafka39(t *testing.T) {
-	needAllLayouts(t)
+	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Kerberos: true}, ":")
-	j.login = "kinit -kt " + apachebed.ClientKeytab + " " + apachebed.SASLUser
+	verify := j.write()
 	j.adopt()
 	j.migrate()
 	j.refusesAnonymous()
@@ -120,14 +117,7 @@ func TestMigrateKafka39(t *testing.T) {
 	j.goBack()
 	j.reboot(oldServer)
 	j.refusesAnonymous()
-	j.load.Verify(t)
-}
-
-func needAllLayouts(t *testing.T) {
-	t.Helper()
-	if !*allLayouts {
-		t.Skip("make migration runs this layout")
-	}
+	verify()
 }
 
 // These are the names of the servers' processes.
@@ -136,27 +126,44 @@ const (
 	ownServer = "zkctl"
 )
 
-// A journey is an ensemble under load, and the operator who migrates it.
-type journey struct {
-	watched bool // something keeps starting the old server
+// inventory is the file that adopt writes.
+const inventory = "hosts.yaml"
 
+// A journey is an ensemble of Apache's servers on its way to zkctl's.
+type journey struct {
 	*apachebed.Bed
-	t     *testing.T
-	load  *apachebed.Load
-	login string   // the command with which the operator logs in
-	units []string // that depend on the server
+	t       *testing.T
+	units   []string // that depend on the server
+	watched bool     // something keeps starting the old server
 
 	files string // what starts the old servers, before the migration
 	pids  string // of units, since the last boot
 }
 
-// startJourney starts an ensemble and its load, and runs a script on its hosts.
+// startJourney starts an ensemble, runs a script on its hosts, and logs the operator in.
 func startJourney(t *testing.T, o apachebed.Options, script string) *journey {
 	t.Helper()
 	j := &journey{Bed: apachebed.Start(t, o), t: t}
+	if o.SASL {
+		j.Env = []string{"ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword}
+	}
+	if o.Kerberos {
+		j.Prelude = "kinit -kt " + apachebed.ClientKeytab + " " + apachebed.SASLUser
+	}
 	j.everywhere(script)
-	j.load = j.StartLoad(t)
+	j.WaitServing(t)
 	return j
+}
+
+// write starts a writer for the reboots between the operations. It returns the function that asks each server for its writes.
+func (j *journey) write() (verify func()) {
+	w := j.StartWriter(j.t)
+	return func() {
+		j.t.Helper()
+		w.Progress(j.t)
+		w.Halt()
+		j.WantWrites(j.t, w, w.Acked(), j.Servers)
+	}
 }
 
 // everywhere runs a script with sh -e on the hosts of all servers.
@@ -174,9 +181,21 @@ func (j *journey) collect(script string) (all string) {
 	return all
 }
 
-func (j *journey) zkctl(args string) string {
+// sh runs a line, which must succeed, and returns its standard output.
+func (j *journey) sh(line string) string {
 	j.t.Helper()
-	return j.MustOperate(j.t, j.login+"\nzkctl "+args)
+	return j.Expect(j.t, 0, line).Stdout
+}
+
+// expect runs a command with the inventory, and checks its exit status and output. A text may be wrapped.
+func (j *journey) expect(status int, command string, texts ...string) {
+	j.t.Helper()
+	out := j.Expect(j.t, status, "zkctl "+command+" -i "+inventory).All()
+	for _, text := range texts {
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), text) {
+			j.t.Fatalf("zkctl %s does not print %q:\n%s", command, text, out)
+		}
+	}
 }
 
 func (j *journey) oldFiles() string {
@@ -193,25 +212,14 @@ func (j *journey) unitPIDs() string {
 func (j *journey) adopt() {
 	j.t.Helper()
 	j.files, j.pids = j.oldFiles(), j.unitPIDs()
-	j.zkctl("adopt h2 >hosts.yaml")
+	j.sh("zkctl adopt h2 >hosts.yaml")
 }
 
-// change runs a command under load. No session may expire. Afterwards all hosts must run the given server, if that is not empty.
-// It returns the command's output.
-func (j *journey) change(command, server string) string {
+// change runs a command, after which all hosts must run a server.
+func (j *journey) change(command, server string, texts ...string) {
 	j.t.Helper()
-	j.load.Take(j.t)
-	began := time.Now()
-	out := j.zkctl(command + " -i hosts.yaml")
-	report := j.load.Take(j.t)
-	j.t.Logf("zkctl %s took %v; %d writes, longest pause %v", command, time.Since(began).Round(time.Second), report.Writes, report.LongestPause.Round(time.Millisecond))
-	if report.Expired > 0 {
-		j.t.Errorf("%d sessions expired during zkctl %s:\n%s", report.Expired, command, out)
-	}
-	if server != "" {
-		j.runs(server)
-	}
-	return out
+	j.expect(0, command, texts...)
+	j.runs(server)
 }
 
 func (j *journey) migrate() {
@@ -234,13 +242,7 @@ func (j *journey) runs(server string) {
 	if now := j.unitPIDs(); now != j.pids {
 		j.t.Errorf("a dependent unit was restarted:\n%s\nwant\n%s", now, j.pids)
 	}
-	harness.Within(time.Minute)(j.t, "the ensemble is healthy", func() error {
-		out, err := j.Operate(j.t, j.login+"\nzkctl status -i hosts.yaml")
-		if err != nil {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return nil
-	})
+	j.Healthy(j.t, inventory)
 }
 
 func (j *journey) runsOn(hosts []*testbed.Host, server string) {

@@ -1,27 +1,23 @@
 package migration
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // TestOperate runs the commands for an adopted ensemble on Debian's package, under load.
 func TestOperate(t *testing.T) {
+	sample.Omit(t)
 	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian})
 	h1 := b.Servers[0]
 	expect := func(status int, command string, texts ...string) string {
 		t.Helper()
-		out := b.MustOperate(t, "ZKCTL_INVENTORY=hosts.yaml zkctl "+command+"; echo status $?")
-		for _, text := range append(texts, fmt.Sprintf("status %d", status)) {
-			if !strings.Contains(out, text) {
-				t.Fatalf("zkctl %s does not print %q:\n%s", command, text, out)
-			}
-		}
-		return out
+		return b.Expect(t, status, "zkctl "+command, texts...).All()
 	}
 	// state describes what must stay as it is: Kafka's process, and the owners of Apache's files.
 	state := func() (all string) {
@@ -31,11 +27,12 @@ func TestOperate(t *testing.T) {
 		return all
 	}
 	before := state()
-	b.MustOperate(t, `zkctl adopt --accept-new-host-keys h1 >hosts.yaml && mkdir backups && echo '{name: a, hosts: [{name: h1, address: h1}]}' >plain.yaml`)
+	b.Expect(t, 0, `zkctl adopt --accept-new-host-keys h1 >hosts.yaml && mkdir backups && echo '{name: a, hosts: [{name: h1, address: h1}]}' >plain.yaml`)
+	b.Env = []string{"ZKCTL_INVENTORY=" + inventory}
 	expect(1, "logs -i plain.yaml", "zkctl adopt")
 	expect(1, "stop -i plain.yaml -y", "zkctl adopt")
 
-	load := b.StartLoad(t)
+	writer := b.StartWriter(t) // also for the commands that only read
 	expect(0, "status", "HEALTHY")
 	expect(0, "doctor", "no findings")
 	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
@@ -48,7 +45,7 @@ func TestOperate(t *testing.T) {
 	}
 	expect(0, "znode restore /undo -y --undo $(zkctl znode log -i hosts.yaml -R /undo 2>&1 | grep -o 'restore /undo --undo [^ ]*' | cut -d' ' -f4)", "created: 2,")
 	expect(0, "znode get /undo/a", "kept")
-	b.MustOperate(t, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
+	b.Expect(t, 0, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
 	expect(0, "purge -o json", `"keep": 30`)
 
 	leader := b.WaitServing(t)
@@ -58,7 +55,7 @@ func TestOperate(t *testing.T) {
 	}
 	expect(0, "stop -y --only h1")
 	harness.Exec(t, h1, "! ps -C java -o stat= | grep -v Z")
-	b.MustOperate(t, "for i in $(seq 60); do zkctl status -i hosts.yaml; test $? = 3 && break; sleep 1; done") // h1 may have led
+	b.AwaitStatus(t, inventory, "a degraded ensemble", func(s fixture.Status) bool { return s.Verdict == "degraded" }) // h1 may have led
 	expect(3, "doctor", "server-stopped", "zkctl start -i hosts.yaml --only h1")
 	expect(1, "restart -y --only h2", "quorum")
 	expect(0, "start", "HEALTHY")
@@ -67,7 +64,7 @@ func TestOperate(t *testing.T) {
 	expect(0, "install -y --only h1")
 	expect(0, "plan --only h1", "nothing to do")
 	harness.Exec(t, h1, "test ! -e /etc/zkctl && systemctl start zkctl-h1-purge && systemctl cat zkctl-h1-purge | grep -c -e '--keep 30$' -e '^User=zookeeper$' | grep -x 2")
-	b.MustOperate(t, "echo 'backup: {dir: /var/backups/zk, stagger: 1s}' >>hosts.yaml")
+	b.Expect(t, 0, "echo 'backup: {dir: /var/backups/zk, stagger: 1s}' >>hosts.yaml")
 	expect(0, "install -y --only h1")
 	expect(0, "plan --only h1", "nothing to do")
 	harness.Exec(t, h1, "systemctl start zkctl-h1-backup && zkctl backup verify /var/backups/zk/*")
@@ -80,7 +77,6 @@ func TestOperate(t *testing.T) {
 	if after := state(); after != before {
 		t.Errorf("before:\n%s\nafter:\n%s", before, after)
 	}
-	if report := load.Verify(t); report.Expired > 0 {
-		t.Errorf("sessions expired: %+v", report)
-	}
+	writer.Progress(t)
+	b.Verify(t, writer)
 }

@@ -2,14 +2,15 @@ package migration
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A publicInstallation is rebuilt after a public role, package or guide. Its script in testdata/public names the source.
@@ -56,10 +57,14 @@ func publicInstallations() []publicInstallation {
 }
 
 func TestPublicInstallations(t *testing.T) {
-	needAllLayouts(t)
-	need.File(t, "/usr/bin/supervisord", "supervisor")
 	for _, c := range publicInstallations() {
 		t.Run(c.name, func(t *testing.T) {
+			if len(c.needs) > 0 {
+				sample.Long(t)
+			} else {
+				sample.Omit(t)
+			}
+			need.File(t, "/usr/bin/supervisord", "supervisor")
 			for _, n := range c.needs {
 				need.File(t, n[0], n[1])
 			}
@@ -68,8 +73,8 @@ func TestPublicInstallations(t *testing.T) {
 				o.Layout = apachebed.Debian
 			}
 			j := &journey{Bed: apachebed.Start(t, o), t: t, units: c.units, watched: c.watched}
-			j.zkctl("adopt h1 >hosts.yaml")
-			j.Site.Config = "/etc/supervisor " + c.files + " " + j.MustOperate(t, `awk '/^  config: / { printf "%s", $2 }' hosts.yaml`)
+			j.sh("zkctl adopt h1 >hosts.yaml")
+			j.Site.Config = "/etc/supervisor " + c.files + " " + j.sh(`awk '/^  config: / { printf "%s", $2 }' hosts.yaml`)
 			j.files, j.pids = j.oldFiles(), j.unitPIDs()
 			j.expect(0, "znode create /old kept")
 			before := j.findings()
@@ -77,7 +82,7 @@ func TestPublicInstallations(t *testing.T) {
 				j.expect(1, "migrate --yes", c.accept)
 			}
 			if c.watched { // doctor may see an attempt
-				before = append(before, `"code": "old-server"`)
+				before = append(before, "old-server")
 				j.expect(0, "migrate --yes "+c.accept)
 			} else {
 				j.expect(0, "migrate --yes "+c.accept, reviewed)
@@ -102,9 +107,16 @@ func TestPublicInstallations(t *testing.T) {
 }
 
 // findings returns the codes of doctor's findings.
-func (j *journey) findings() []string {
+func (j *journey) findings() (codes []doctor.Code) {
 	j.t.Helper()
-	return regexp.MustCompile(`"code": "[^"]+"`).FindAllString(j.zkctl("doctor -i hosts.yaml -o json || test $? = 3"), -1)
+	d := j.Doctor(j.t, "-i", inventory)
+	if d.Status != 0 && d.Status != 3 {
+		j.t.Fatalf("doctor has the exit status %d:\n%s", d.Status, d.Text())
+	}
+	for _, f := range d.Findings {
+		codes = append(codes, f.Code)
+	}
+	return codes
 }
 
 func publicScript(t *testing.T, name string) string {

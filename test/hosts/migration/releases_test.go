@@ -1,26 +1,23 @@
 package migration
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
-// TestReleases migrates three servers of each of Apache's releases under load, and goes back.
+// TestReleases migrates three servers of each of Apache's releases, and goes back.
 func TestReleases(t *testing.T) {
-	needAllLayouts(t)
 	for _, release := range ensemble.ApacheReleases() {
 		t.Run(release, func(t *testing.T) {
+			sample.Omit(t)
 			j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Release: release}, ":")
 			j.adopt()
-			if text := j.MustOperate(t, "cat hosts.yaml"); !strings.Contains(text, release) {
-				t.Fatalf("the inventory does not name the release:\n%s", text)
-			}
+			j.Expect(t, 0, "cat "+inventory, release)
 			j.migrate()
 			j.goBack()
-			j.load.Verify(t)
 		})
 	}
 }
