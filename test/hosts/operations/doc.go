@@ -4,7 +4,8 @@
 //
 // A client writes all the time. An operation is started, and a fault hits it
 // after a change that the seed chooses. Then the fault is repaired and the same
-// command is run again, which must succeed. Afterwards:
+// command is run again, which must succeed. The fixture checks the promises of
+// each run. Afterwards:
 //
 //   - zkctl status says that the ensemble is healthy;
 //   - every server has every acknowledged write;
@@ -13,16 +14,15 @@
 // The migrations begin with the servers of test/apachebed. They have two more
 // faults, and each host must run one server in the end.
 //
-// By default a few operations run with one fault each. All operations with all
-// faults, or some of them:
+// Each case has its own hosts. One of them always runs, as does the upgrade from
+// the last release. All operations with all faults, or some of them:
 //
 //	make operations
-//	go test -v ./test/hosts/operations -operations.all -run 'TestOperations/remove_the_leader'
-//	go test -v ./test/hosts/operations -operations.all -run 'TestOperations/upgrade/a_host_dies' -operations.seed 7
+//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/operations -run 'TestOperations/remove_the_leader'
+//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/operations -run 'TestOperations/upgrade/a_host_dies' -operations.seed 7
 //
 // With -operations.init systemd, systemd runs the servers.
 //
-// To read the code, start with operations_test.go (the table), then
-// faults_test.go, world_test.go (hosts and zkctl), client_test.go and
-// migrate_test.go.
+// To read the code, start with table_test.go, then operations_test.go,
+// faults_test.go and migrate_test.go.
 package operations

@@ -4,13 +4,15 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// A fault hits an operation halfway. world.repair ends it.
+// A fault hits an operation halfway. [harness.Repair] ends it.
 type fault struct {
 	name  string
-	begin func(t *testing.T, w *world, victim *testbed.Host) // victim is a host of the ensemble
+	begin func(t *testing.T, f *fixture.Fixture, victim *testbed.Host) // victim is a host of the ensemble
 	// strike runs the command itself, and takes the place of begin. It may be nil.
 	strike func(s *scene, t *testing.T, command string, r *rand.Rand)
 	// elections is how many leaders the fault can cost, directly or because the
@@ -36,17 +38,21 @@ func (op operation) faults() []fault {
 
 func faults() []fault {
 	return []fault{
-		{name: operatorDies, begin: func(t *testing.T, w *world, _ *testbed.Host) { must(t, w.operator.Kill(t.Context())) }},
-		{name: operatorCut, begin: func(t *testing.T, w *world, _ *testbed.Host) {
-			for _, h := range w.servers() {
-				must(t, w.tb.Cut(t.Context(), w.operator.Name, h.Name))
+		{name: operatorDies, begin: func(t *testing.T, f *fixture.Fixture, _ *testbed.Host) { harness.Must(t, f.Operator.Kill(t.Context())) }},
+		{name: operatorCut, begin: func(t *testing.T, f *fixture.Fixture, _ *testbed.Host) {
+			for _, h := range f.Servers {
+				harness.Must(t, f.Cut(t.Context(), f.Operator.Name, h.Name))
 			}
 		}},
-		{name: hostDies, begin: func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Kill(t.Context())) }, elections: 1},
-		{name: hostCut, begin: func(t *testing.T, _ *world, victim *testbed.Host) { must(t, victim.Unplug(t.Context())) }, elections: 1},
-		{name: diskFull, begin: func(t *testing.T, _ *world, victim *testbed.Host) {
+		{name: hostDies, begin: func(t *testing.T, _ *fixture.Fixture, victim *testbed.Host) {
+			harness.Must(t, victim.Kill(t.Context()))
+		}, elections: 1},
+		{name: hostCut, begin: func(t *testing.T, _ *fixture.Fixture, victim *testbed.Host) {
+			harness.Must(t, victim.Unplug(t.Context()))
+		}, elections: 1},
+		{name: diskFull, begin: func(t *testing.T, _ *fixture.Fixture, victim *testbed.Host) {
 			// A server may free space at the same time.
-			eventually(t, "a full disk", func() error { return victim.FillDisk(t.Context(), "/var/lib") })
+			fixture.Eventually(t, "a full disk", func() error { return victim.FillDisk(t.Context(), "/var/lib") })
 		}, elections: 1},
 	}
 }

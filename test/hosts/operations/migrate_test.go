@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/test/apachebed"
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -34,9 +34,9 @@ const (
 
 // migrations returns the operations that begin with Apache ZooKeeper.
 func migrations() []operation {
-	migrate := func(t *testing.T, s *scene) { s.ok(t, s.words(forward)...) }
+	migrate := func(t *testing.T, s *scene) { s.Expect(t, 0, line(forward)) }
 	return []operation{
-		{name: "migrate", run: always(forward), engine: own, elects: 1, usual: operatorDies},
+		{name: "migrate", run: always(forward), engine: own, elects: 1},
 		{name: "migrate and give up", run: always(forward), instead: back, engine: apache, elects: 2},
 		{name: "go back", prepare: migrate, run: always(back), engine: apache, elects: 1},
 		{name: "go back and give up", prepare: migrate, run: always(back), instead: forward, engine: own, elects: 2},
@@ -63,8 +63,8 @@ func engines(command string) (from, to string) {
 	return apache, own
 }
 
-// adoptedWorld boots hosts with three servers of Apache ZooKeeper, and adopts them.
-func adoptedWorld(t *testing.T, r *rand.Rand) *world {
+// adopt boots hosts with three servers of Apache ZooKeeper, and adopts them.
+func (s *scene) adopt(t *testing.T, r *rand.Rand) {
 	t.Helper()
 	layouts := []apachebed.Layout{apachebed.Tarball34, apachebed.Debian}
 	plain := testbed.Flavour(*boots) == testbed.Plain
@@ -74,11 +74,8 @@ func adoptedWorld(t *testing.T, r *rand.Rand) *world {
 	layout := layouts[r.IntN(len(layouts))]
 	t.Logf("the layout is %s", layout)
 	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true})
-	w := &world{tb: b.Testbed, site: b.Site, program: "/root/zkctl", log: &harness.Transcript{}}
-	w.operator = harness.Operator(t, w.tb, ensemble.Binary(t), w.program)
-	text := string(w.output(t, "adopt", b.Servers[0].Addr.String())) + "\nssh: {user: root}\n"
-	harness.WriteFile(t, w.operator, strings.NewReader(text), inventory, "600")
-	return w
+	s.Fixture, s.site = b.Fixture, b.Site
+	s.Write(t, inventory, s.OK(t, "adopt", s.Servers[0].Addr.String()).Stdout+"\nssh: {user: root}\n")
 }
 
 // running returns the engine of each server that runs on a host.
@@ -129,29 +126,17 @@ func moments(h *testbed.Host, command string) []moment {
 	}
 }
 
-// await waits for a moment, which must come before the run ends.
-func (r *run) await(t *testing.T, m moment) {
-	t.Helper()
-	for !m.reached() {
-		select {
-		case <-r.ended:
-			t.Fatalf("%s ended before %s:\n%s", r.words, m.name, r.text())
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
-}
-
 // startUntil starts a command, and returns soon after a moment of a host. Those before the moment first are left out.
-func (s *scene) startUntil(t *testing.T, command string, first int, r *rand.Rand) (*run, *testbed.Host) {
+func (s *scene) startUntil(t *testing.T, command string, first int, r *rand.Rand) (*fixture.Cmd, *testbed.Host) {
 	t.Helper()
-	h := s.servers()[r.IntN(len(s.servers()))]
+	h := s.Servers[r.IntN(len(s.Servers))]
 	choices := moments(h, command)[first:]
 	m, delay := choices[r.IntN(len(choices))], time.Duration(r.IntN(100))*time.Millisecond
-	run := s.start(t, s.words(command, "--timeout", "20s", "--verbose")...)
-	run.await(t, m)
+	run := s.start(t, command)
+	run.Until(t, m.name, m.reached)
 	<-time.After(delay)
-	s.log.Printf("the fault comes %v after %s on %s", delay, m.name, h.Name)
-	t.Logf("%s: the fault comes %v after %s on %s; the leader was %s", run.words, delay, m.name, h.Name, s.leader)
+	s.Log.Printf("the fault comes %v after %s on %s", delay, m.name, h.Name)
+	t.Logf("%s: the fault comes %v after %s on %s; the leader was %s", command, delay, m.name, h.Name, s.leader)
 	return run, h
 }
 
@@ -161,7 +146,7 @@ func (s *scene) interruptTurns(t *testing.T, command string, f fault, r *rand.Ra
 	t.Helper()
 	run, victim := s.startUntil(t, command, 0, r)
 	if r.IntN(2) == 0 {
-		victim = s.servers()[r.IntN(len(s.servers()))]
+		victim = s.Servers[r.IntN(len(s.Servers))]
 	}
 	t.Logf("%s (%s): exit status %d", f.name, victim.Name, s.hit(t, run, f, victim))
 }
@@ -170,11 +155,11 @@ func (s *scene) interruptTurns(t *testing.T, command string, f fault, r *rand.Ra
 func (s *scene) rebootInTurn(t *testing.T, command string, r *rand.Rand) {
 	t.Helper()
 	run, h := s.startUntil(t, command, 1, r)
-	must(t, h.Kill(t.Context()))
-	must(t, h.Boot(t.Context()))
-	t.Logf("exit status %d", s.wait(t, run))
-	eventually(t, "one server that serves on "+h.Name, func() error {
-		if found := running(h); len(found) != 1 || !s.status(t).serves(h.Name) {
+	harness.Must(t, h.Kill(t.Context()))
+	harness.Must(t, h.Boot(t.Context()))
+	t.Logf("exit status %d", run.Wait(t).Code)
+	fixture.Eventually(t, "one server that serves on "+h.Name, func() error {
+		if found := running(h); len(found) != 1 || !s.Status(t, inventory).Serves(h.Name) {
 			return fmt.Errorf("it runs %q", found)
 		}
 		return nil
@@ -189,25 +174,27 @@ chmod 755 "$1.new" && mv "$1.new" "$1"`
 // breakNewServer lets the new server of one host fail when it starts. The command must fail, and put the old one back.
 func (s *scene) breakNewServer(t *testing.T, command string, r *rand.Rand) {
 	t.Helper()
-	h := s.servers()[r.IntN(len(s.servers()))]
+	h := s.Servers[r.IntN(len(s.Servers))]
 	from, to := engines(command)
 	program, pattern := "/usr/local/bin/zkctl", `*" start "*|*" start-foreground "*`
 	if to == apache {
 		program, pattern = "/usr/bin/java", "*QuorumPeerMain*"
 	}
-	run := s.start(t, s.words(command, "--timeout", "20s", "--verbose")...)
-	run.await(t, moments(h, command)[0]) // the program is on the host by then
-	execIn(t, h, breakProgram, program, pattern)
+	run := s.start(t, command)
+	prepared := moments(h, command)[0]
+	run.Until(t, prepared.name, prepared.reached) // the program is on the host by then
+	s.CountFault()
+	harness.Exec(t, h, breakProgram, program, pattern)
 	t.Logf("%s is broken on %s; the leader was %s", program, h.Name, s.leader)
-	if code := s.wait(t, run); code != 1 {
-		t.Fatalf("%s: exit status %d, want 1", run.words, code)
+	if code := run.Wait(t).Code; code != 1 {
+		t.Fatalf("%s: exit status %d, want 1", command, code)
 	}
 	if found := running(h); !slices.Equal(found, []string{from}) {
 		t.Fatalf("%s runs %q after the failure, want %s", h.Name, found, from)
 	}
-	s.healthy(t)
-	s.has(t, s.writer, s.servers(), s.gone)
-	execIn(t, h, `mv "$1.whole" "$1"`, program)
+	s.Healthy(t, inventory)
+	s.has(t, s.Servers)
+	harness.Exec(t, h, `mv "$1.whole" "$1"`, program)
 }
 
 var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) --only (h\d)`)
@@ -220,16 +207,16 @@ func (s *scene) revive(t *testing.T, output string) bool {
 	if advice == nil {
 		return false
 	}
-	verb, h := advice[1], s.host(t, advice[2])
-	if leader, _ := s.status(t).roles(); leader == h.Name { // it can win the election that its own failure has caused
+	verb, h := advice[1], s.Named(t, advice[2])
+	if s.Status(t, inventory).Leader == h.Name { // it can win the election that its own failure has caused
 		s.elects++
 	}
-	if code, _ := s.zkctl(t, s.words(verb, "--only", h.Name, "--yes", "--timeout", "20s")...); code == 1 && len(running(h)) == 0 {
+	if s.Sh(t, line(verb+" --yes --timeout 20s --only "+h.Name)).Code == 1 && len(running(h)) == 0 {
 		t.Logf("Apache ZooKeeper on %s cannot read its own log, so it gets the data of its leader", h.Name)
-		execIn(t, h, `for dir in $1 $2; do mv "$dir/version-2" "$dir/damaged"; done`, s.site.DataDir, s.site.DataLogDir)
-		s.ok(t, s.words("start", "--only", h.Name, "--yes")...)
+		harness.Exec(t, h, `for dir in $1 $2; do mv "$dir/version-2" "$dir/damaged"; done`, s.site.DataDir, s.site.DataLogDir)
+		s.Expect(t, 0, line("start --yes --only "+h.Name))
 	}
-	s.healthy(t)
+	s.Healthy(t, inventory)
 	return true
 }
 
@@ -237,8 +224,8 @@ func (s *scene) revive(t *testing.T, output string) bool {
 // start would refuse it.
 func (s *scene) judgeEngines(t *testing.T) {
 	t.Helper()
-	for _, h := range s.servers() {
-		eventually(t, "one server on "+h.Name, func() error { // a child of a server has its arguments for a moment
+	for _, h := range s.Servers {
+		fixture.Eventually(t, "one server on "+h.Name, func() error { // a child of a server has its arguments for a moment
 			if found := running(h); !slices.Equal(found, []string{s.engine}) {
 				return fmt.Errorf("it runs %q, want %s", found, s.engine)
 			}
@@ -250,22 +237,16 @@ func (s *scene) judgeEngines(t *testing.T) {
 			}
 		}
 	}
-	if out := s.ok(t, s.words("start")...); !strings.Contains(out, "nothing to do") {
-		t.Errorf("start had something to do:\n%s", out)
-	}
+	s.Expect(t, 0, line("start"), "nothing to do")
 }
 
 // finished checks that the limits of the old version and the way back are gone.
 func finished(t *testing.T, s *scene) {
-	for _, h := range s.servers() {
-		if text := execIn(t, h, "cat $1", zooCfg); strings.Contains(text, "compatibleWith") {
+	for _, h := range s.Servers {
+		if text := harness.Exec(t, h, "cat $1", zooCfg); strings.Contains(text, "compatibleWith") {
 			t.Errorf("%s has the zoo.cfg\n%s", h.Name, text)
 		}
 	}
-	if out := s.ok(t, s.words("plan")...); !strings.Contains(out, "nothing to do") {
-		t.Errorf("the plan has changes:\n%s", out)
-	}
-	if code, out := s.zkctl(t, s.words(back)...); code != 1 {
-		t.Errorf("%s: exit status %d, want 1\n%s", back, code, out)
-	}
+	s.Expect(t, 0, line("plan"), "nothing to do")
+	s.Expect(t, 1, line(back))
 }

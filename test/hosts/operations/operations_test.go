@@ -8,24 +8,31 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
+const (
+	next      = "/root/zkctl-next" // another program, for upgrades
+	inventory = "/root/hosts.yaml"
+)
+
 var (
-	all    = flag.Bool("operations.all", sample.All(), "every operation with every fault, not only the usual selection")
-	seed   = flag.Uint64("operations.seed", 1, "chooses the moment of each fault and the host that it hits")
-	boots  = flag.String("operations.init", string(testbed.Plain), "what boots the hosts: plain (who ends a server starts it again), or systemd (it does so by itself)")
-	chatty = flag.Bool("operations.transcript", false, "print what zkctl said in cases that pass, too")
+	seed  = flag.Uint64("operations.seed", 0, "chooses the moment of each fault and the host that it hits; 0 is 1 for the fixed case, and the sample's seed for the others")
+	boots = flag.String("operations.init", string(testbed.Plain), "what boots the hosts: plain (who ends a server starts it again), or systemd (it does so by itself)")
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
@@ -35,24 +42,26 @@ func TestOperations(t *testing.T) {
 	testutil.Long(t, "boots hosts")
 	t.Parallel()
 	for _, op := range operations() {
-		if !*all && op.usual == "" {
-			continue
-		}
 		t.Run(op.name, func(t *testing.T) {
 			t.Parallel()
-			var w *world
-			if op.engine == "" { // a migration gets new hosts for each fault
-				w = newWorld(t, op.hosts())
-			}
 			for _, f := range op.faults() {
-				if !*all && f.name != op.usual {
-					continue
-				}
-				t.Run(f.name, func(t *testing.T) { play(t, w, op, f) })
+				t.Run(f.name, func(t *testing.T) {
+					sample.Case(t, f.name == op.usual)
+					play(t, op, f)
+				})
 			}
 		})
 	}
 }
+
+// boot boots hosts for some servers, and the operator's machine, which can lose power as well.
+func boot(t *testing.T, servers int) *fixture.Fixture {
+	t.Helper()
+	return fixture.Boot(t, testbed.Options{Hosts: servers + 1, Flavour: testbed.Flavour(*boots)}).WithOperator(t).Case(t)
+}
+
+// line returns the line for a command with the inventory.
+func line(command string) string { return "zkctl " + command + " -i " + inventory }
 
 // members describes an inventory: the numbers of its hosts, and how it differs
 // from the default.
@@ -62,13 +71,15 @@ type members struct {
 	paths             string   // keys of paths
 	reconfig          bool     // the servers have reconfigEnabled
 	secured           bool     // TLS and logins are required
+	steady            bool     // no fault hits a server, and a stall of a busy machine must not count as an election
+	early             bool     // the inventory is for a release without purge.keepFor
 }
 
-func (m members) text(w *world) string {
+func (m members) text(f *fixture.Fixture) string {
 	var b strings.Builder
 	b.WriteString("name: operations\nssh: {user: root}\nconfig:\n")
-	config := append([]string{"tickTime: 200", "initLimit: 50", "syncLimit: 25"}, m.config...)
-	if w.steady {
+	config := append([]string{"tickTime: 200", "initLimit: 50", "syncLimit: 25", "maxSessionTimeout: 40000"}, m.config...)
+	if m.steady {
 		config = append(config, "fastFailover: false")
 	}
 	if m.reconfig {
@@ -76,10 +87,13 @@ func (m members) text(w *world) string {
 	}
 	fmt.Fprintf(&b, "  %s\npaths: {%s}\nhosts:\n", strings.Join(config, "\n  "), m.paths)
 	for _, n := range m.voters {
-		fmt.Fprintf(&b, "  - {name: h%d, address: %s}\n", n, w.tb.Host(n-1).Addr)
+		fmt.Fprintf(&b, "  - {name: h%d, address: %s}\n", n, f.Host(n-1).Addr)
 	}
 	for _, n := range m.observers {
-		fmt.Fprintf(&b, "  - {name: h%d, address: %s, role: observer}\n", n, w.tb.Host(n-1).Addr)
+		fmt.Fprintf(&b, "  - {name: h%d, address: %s, role: observer}\n", n, f.Host(n-1).Addr)
+	}
+	if !m.early {
+		b.WriteString("purge: {keepFor: 48h}\n")
 	}
 	if m.secured {
 		b.WriteString(securedLines)
@@ -108,36 +122,47 @@ func (op operation) hosts() int {
 
 // scene is one operation with one fault.
 type scene struct {
-	*world
+	*fixture.Fixture
 	operation
-	leader, follower string // before the operation
-	writer           *hostclient.Writer
-	gone             [2]int // which acknowledged writes the operation gives up: from, and up to
+	seed             uint64
+	steady           bool               // see [members]
+	site             apachebed.Site     // of the servers of Apache ZooKeeper, if there are any
+	leader, follower string             // before the operation
+	writer           *hostclient.Writer // it goes on through the fault and its repair
+	gone             [2]int             // which acknowledged writes the operation gives up: from, and up to
 }
 
 // play starts an operation, lets a fault interrupt it, and repeats it.
-func play(t *testing.T, w *world, op operation, f fault) {
+func play(t *testing.T, op operation, f fault) {
+	s := &scene{operation: op, seed: cmp.Or(*seed, sample.Seed()), steady: f.elections == 0}
+	if f.name == op.usual {
+		s.seed = cmp.Or(*seed, 1)
+	}
+	t.Logf("-operations.seed %d", s.seed)
 	if op.engine != "" {
-		w = adoptedWorld(t, random(f.name+op.name))
-	}
-	w.steady = f.elections == 0
-	s := &scene{world: w, operation: op}
-	t.Cleanup(func() { w.report(t) })
-	if op.engine == "" {
-		w.wipe(t, w.servers())
-		execIn(t, w.operator, "rm -rf /root/backups && mkdir /root/backups")
+		s.adopt(t, s.random(f.name+op.name))
+	} else {
+		s.Fixture = boot(t, op.hosts())
+		// Any change of the file makes it another program for an upgrade.
+		harness.Exec(t, s.Operator, "mkdir /root/backups && cp $1 $2 && echo next >>$2", s.Program, next)
 		s.write(t, op.from)
-		w.ok(t, "install", "-i", inventory, "--yes")
+		s.Expect(t, 0, line("install --yes"))
 	}
-	if w.login = ""; op.secures {
-		w.login = "writer:of-writer"
+	t.Cleanup(func() { harness.Repair(t, s.Testbed) }) // a host that is off has no logs to show
+	if op.secures {
+		s.Login = "writer:of-writer"
 	}
-	s.writer = w.newWriter(t)
-	s.leader, s.follower = w.healthy(t).roles()
+	s.writer = s.StartWriter(t)
+	now := s.Healthy(t, inventory)
+	for _, v := range now.Servers {
+		if s.leader = now.Leader; v.Name != s.leader {
+			s.follower = v.Name
+		}
+	}
 	if op.prepare != nil {
 		op.prepare(t, s)
 	}
-	before := w.status(t).epoch(t)
+	before := s.Status(t, inventory).Epoch()
 	if op.to != nil {
 		s.write(t, op.to(s))
 	}
@@ -157,8 +182,8 @@ func play(t *testing.T, w *world, op operation, f fault) {
 // restoredEpoch returns the epoch with which a restore has begun. It follows from the date, and not from elections.
 func (s *scene) restoredEpoch(t *testing.T) (epoch int64) {
 	t.Helper()
-	leader, _ := s.healthy(t).roles()
-	names := execIn(t, s.host(t, leader), "cd /var/lib/zkctl/zkdata/version-2 && ls snapshot.*")
+	leader := s.Healthy(t, inventory).Leader
+	names := harness.Exec(t, s.Named(t, leader), "cd /var/lib/zkctl/zkdata/version-2 && ls snapshot.*")
 	if _, err := fmt.Sscanf(names, "snapshot.%x", &epoch); err != nil {
 		t.Fatalf("the snapshots of %s are %q: %v", leader, names, err)
 	}
@@ -166,53 +191,54 @@ func (s *scene) restoredEpoch(t *testing.T) (epoch int64) {
 }
 
 // random returns the random numbers of the seed for a purpose.
-func random(purpose string) *rand.Rand {
+func (s *scene) random(purpose string) *rand.Rand {
 	hash := fnv.New64()
 	hash.Write([]byte(purpose))
-	return rand.New(rand.NewPCG(*seed, hash.Sum64()))
+	return rand.New(rand.NewPCG(s.seed, hash.Sum64()))
 }
 
 // write writes the inventory on the operator's machine.
 func (s *scene) write(t *testing.T, m members) {
 	t.Helper()
-	harness.WriteFile(t, s.operator, strings.NewReader(m.text(s.world)), inventory, "600")
+	m.steady = s.steady
+	s.Write(t, inventory, m.text(s.Fixture))
 }
 
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
-	r := random(s.name + f.name)
+	r := s.random(s.name + f.name)
 	commands := s.run(s)
 	hit := r.IntN(len(commands))
 	for i, command := range commands {
 		if i == hit {
 			s.interrupt(t, command, f, r)
-			harness.Repair(t, s.tb)
+			harness.Repair(t, s.Testbed)
 			command = cmp.Or(s.instead, command)
 		}
 		if i == hit && s.over(t, command) {
 			command = "install --yes" // it starts what the fault has stopped
 		}
 		if i == hit && f.name == diskFull && strings.HasPrefix(command, "reconfig") { // it starts no server
-			if code, out := s.zkctl(t, "start", "-i", inventory); code != 0 && code != 3 { // the leader may be a server that has to leave
-				t.Fatalf("start: exit status %d\n%s", code, out)
+			if start := s.Sh(t, line("start")); start.Code != 0 && start.Code != 3 { // the leader may be a server that has to leave
+				t.Fatalf("start: exit status %d\n%s", start.Code, start.All())
 			}
 		}
-		code, out := s.zkctl(t, s.words(command)...)
-		if code == 1 && f.name == diskFull && s.engine != "" && s.revive(t, out) {
-			code, _ = s.zkctl(t, s.words(command)...)
+		result := s.Sh(t, line(command))
+		if result.Code == 1 && f.name == diskFull && s.engine != "" && s.revive(t, result.All()) {
+			result = s.Sh(t, line(command))
 		}
-		if code == 3 { // done, but a server has not joined again yet
+		if result.Code == 3 { // done, but a server has not joined again yet
 			if f.name == diskFull { // or it has stopped, and the command does not concern it
-				s.zkctl(t, "start", "-i", inventory)
+				s.Sh(t, line("start"))
 			}
-			s.healthy(t)
-		} else if code != 0 {
-			t.Fatalf("%s: exit status %d", command, code)
+			s.Healthy(t, inventory)
+		} else if result.Code != 0 {
+			t.Fatalf("%s: exit status %d", command, result.Code)
 		}
 	}
 	if f.name == diskFull { // a server without disk space stops
-		s.ok(t, "start", "-i", inventory)
+		s.Expect(t, 0, line("start"))
 	}
 }
 
@@ -223,10 +249,10 @@ func (s *scene) over(t *testing.T, command string) bool {
 	t.Helper()
 	switch words := strings.Fields(command); words[0] {
 	case "remove":
-		return !strings.Contains(execIn(t, s.operator, "cat $1", inventory), "name: "+words[1]+",")
+		return !strings.Contains(harness.Exec(t, s.Operator, "cat $1", inventory), "name: "+words[1]+",")
 	case "replace":
-		return execIn(t, s.host(t, words[1]), "ls /var/lib/zkctl/zkdata/version-2 2>/dev/null; :") != "" &&
-			!s.status(t).serves(words[1])
+		return harness.Exec(t, s.Named(t, words[1]), "ls /var/lib/zkctl/zkdata/version-2 2>/dev/null; :") != "" &&
+			!s.Status(t, inventory).Serves(words[1])
 	}
 	return false
 }
@@ -246,11 +272,11 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 		s.interruptTurns(t, command, f, r)
 		return
 	}
-	phases, n, most := "apply start copy", 3, time.Second
+	phases, n, most := "apply|start|copy", 3, time.Second
 	if verb, _, _ := strings.Cut(command, " "); verb == "backup" || verb == "reconfig" {
 		phases = "connect"
 	} else {
-		m := changes.FindStringSubmatch(s.ok(t, s.words(command, "--dry-run")...))
+		m := changes.FindStringSubmatch(s.Expect(t, 0, line(command+" --dry-run")).All())
 		if m == nil {
 			t.Fatalf("%s has no plan", command)
 		}
@@ -258,49 +284,51 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 		n, most = n-s.silent, 200*time.Millisecond
 	}
 	after, delay := 1+r.IntN(max(n-1, 1)), time.Duration(r.Int64N(int64(most))).Round(time.Millisecond)
-	victim := s.servers()[r.IntN(len(s.servers()))]
-	run := s.start(t, s.words(command, "--timeout", "20s", "--verbose")...) // each change has a line
-	if !run.reach(phases, after) {
-		t.Fatalf("%s ended before step %d of %d:\n%s", run.words, after, n, run.text())
-	}
+	victim := s.Servers[r.IntN(len(s.Servers))]
+	run := s.start(t, command)
+	step := regexp.MustCompile(`(?m)^(?:` + phases + `) .*\n`)
+	run.Until(t, fmt.Sprintf("step %d of %d", after, n), func() bool {
+		steps := step.FindAllString(run.Text(), -1)
+		return len(slices.DeleteFunc(steps, func(text string) bool { return strings.HasSuffix(text, "...\n") })) >= after
+	})
 	<-time.After(delay)
-	s.log.Printf("%s, %v after step %d of %d; the host is %s", f.name, delay, after, n, victim.Name)
+	s.Log.Printf("%s, %v after step %d of %d; the host is %s", f.name, delay, after, n, victim.Name)
 	code := s.hit(t, run, f, victim)
-	t.Logf("%s: %s %v after step %d of %d (%s): exit status %d", run.words, f.name, delay, after, n, victim.Name, code)
+	t.Logf("%s: %s %v after step %d of %d (%s): exit status %d", command, f.name, delay, after, n, victim.Name, code)
 }
 
 // hit lets a fault begin, and returns the exit status of the run.
-func (s *scene) hit(t *testing.T, run *run, f fault, victim *testbed.Host) int {
+func (s *scene) hit(t *testing.T, run *fixture.Cmd, f fault, victim *testbed.Host) int {
 	t.Helper()
-	f.begin(t, s.world, victim)
+	f.begin(t, s.Fixture, victim)
 	if f.name == operatorDies {
-		_ = run.cmd.Process.Kill()
+		_ = run.Process.Kill() // ssh would wait for the dead host
 	}
-	return s.wait(t, run)
+	return run.Wait(t).Code
 }
 
-func (s *scene) words(command string, more ...string) []string {
-	return append(append(strings.Fields(command), "-i", inventory), more...)
+// start starts a command that a fault will hit. Each of its changes has a line in the output.
+func (s *scene) start(t *testing.T, command string) *fixture.Cmd {
+	t.Helper()
+	return s.Command(t, line(command+" --timeout 20s --verbose")).Start(t)
+}
+
+// has asks the servers on some hosts for all writes until now, except those that the operation gives up.
+func (s *scene) has(t *testing.T, hosts []*testbed.Host) {
+	t.Helper()
+	s.WantWrites(t, s.writer, slices.Delete(s.writer.Acked(), s.gone[0], s.gone[1]), hosts)
 }
 
 // judge checks the ensemble after the operation.
 func (s *scene) judge(t *testing.T, before int64, f fault) {
 	t.Helper()
-	now := s.healthy(t)
+	now := s.Healthy(t, inventory)
 	s.writer.Progress(t)
-	var hosts []*testbed.Host
-	for _, v := range now.Servers {
-		for _, h := range s.servers() {
-			if strings.HasPrefix(v.Address, h.Addr.String()+":") {
-				hosts = append(hosts, h)
-			}
-		}
-	}
 	s.writer.Halt()
-	s.has(t, s.writer, hosts, s.gone)
-	elections, most := now.epoch(t)-before, s.elects+f.elections
+	s.has(t, lists.Map(now.Servers, s.HostOf))
+	elections, most := now.Epoch()-before, s.elects+f.elections
 	if elections > most {
 		t.Errorf("%d elections, but the operation needs %d and the fault %d", elections, s.elects, f.elections)
 	}
-	t.Logf("%d writes acknowledged on %d servers, longest pause %v; %d elections, at most %d are needed", len(s.writer.Acked()), len(hosts), s.writer.Longest.Round(time.Millisecond), elections, most)
+	t.Logf("%d writes acknowledged on %d servers, longest pause %v; %d elections, at most %d are needed", len(s.writer.Acked()), len(now.Servers), s.writer.Report().Longest.Round(time.Millisecond), elections, most)
 }

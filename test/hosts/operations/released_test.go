@@ -1,7 +1,6 @@
 package operations
 
 import (
-	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -22,9 +22,7 @@ func TestFirstVersion(t *testing.T) {
 	t.Parallel()
 	for i, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
-			if i < len(ensemble.Releases())-1 { // the sample has the last release; test/released has the files of all
-				sample.Omit(t)
-			}
+			sample.Case(t, i == len(ensemble.Releases())-1) // test/released has the files of all
 			t.Parallel()
 			upgradeFrom(t, commit)
 		})
@@ -33,72 +31,60 @@ func TestFirstVersion(t *testing.T) {
 
 func upgradeFrom(t *testing.T, commit string) {
 	bin := ensemble.Released(t, commit)
-	w := newWorld(t, 3)
-	t.Cleanup(func() { w.report(t) })
-	old := *w
-	old.program = "/root/zkctl-" + commit
-	harness.CopyIn(t, w.operator, bin, old.program, "755")
-	harness.WriteFile(t, w.operator, strings.NewReader(members{voters: []int{1, 2, 3}}.text(w)), inventory, "600")
-	old.ok(t, "install", "-i", inventory, "--yes")
-	w.runs(t, commit, true)
-	epoch := w.healthy(t).epoch(t)
-	wr := w.newWriter(t)
+	f := boot(t, 3)
+	old := *f
+	old.Program = "/root/zkctl-" + commit
+	harness.CopyIn(t, f.Operator, bin, old.Program, "755")
+	f.Write(t, inventory, members{voters: []int{1, 2, 3}, early: slices.Contains(ensemble.Releases()[:2], commit)}.text(f))
+	old.Expect(t, 0, line("install --yes"))
+	runs(t, &old)
+	epoch := f.Healthy(t, inventory).Epoch()
+	writer := f.StartWriter(t) // what one version has written, all later ones must keep
 
-	// step runs a command, after which the servers run the released version or today's.
-	step := func(by *world, command string, released bool) {
+	// step runs a command of one version, after which the servers run another one, or the same.
+	step := func(by *fixture.Fixture, command string, then *fixture.Fixture) {
 		t.Helper()
-		by.ok(t, command, "-i", inventory, "--yes")
-		w.runs(t, commit, released)
-		wr.Progress(t)
-		w.has(t, wr, w.servers(), [2]int{})
-		now := w.healthy(t).epoch(t)
+		by.Expect(t, 0, line(command+" --yes"))
+		runs(t, then)
+		writer.Progress(t)
+		now := f.Healthy(t, inventory).Epoch()
 		if now > epoch+1 {
-			t.Errorf("%s %s: %d elections", by.program, command, now-epoch)
+			t.Errorf("%s %s: %d elections", by.Program, command, now-epoch)
 		}
 		epoch = now
 	}
-	step(w, "upgrade", false)
-	w.hasIdentity(t, epoch, commit)
-	step(w, "install", false) // today's configuration
-	step(w, "rollback", true)
-	old.ok(t, "status", "-i", inventory)
-	old.ok(t, "plan", "-i", inventory)
-	step(&old, "restart", true)
-	step(w, "upgrade", false)
-	step(w, "install", false)
-	for _, file := range []string{inventory, w.pull(t)} {
-		if out := w.ok(t, "plan", "-i", file); !strings.Contains(out, "nothing to do") {
-			t.Errorf("after the installation, the plan of %s has changes:\n%s", file, out)
-		}
+	step(f, "upgrade", f)
+	hasIdentity(t, f, epoch, commit)
+	step(f, "install", f) // today's configuration
+	step(f, "rollback", &old)
+	old.Expect(t, 0, line("status"))
+	old.Expect(t, 0, line("plan"))
+	step(&old, "restart", &old)
+	step(f, "upgrade", f)
+	step(f, "install", f)
+	f.Verify(t, writer)
+	for _, file := range []string{inventory, pull(t, f)} {
+		f.Expect(t, 0, "zkctl plan -i "+file, "nothing to do")
 	}
 }
 
-// output returns the standard output of a zkctl that must succeed.
-func (w *world) output(t *testing.T, args ...string) []byte {
+// pull gets the inventory from a host, and returns its file on the operator's machine.
+func pull(t *testing.T, f *fixture.Fixture) string {
 	t.Helper()
-	return testutil.Output(t, w.tb.SSH(t.Context(), "root", w.operator, append([]string{w.program}, args...)...))
-}
-
-// pull gets the inventory from a host, and returns its file on the operator's
-// machine.
-func (w *world) pull(t *testing.T) string {
-	t.Helper()
-	const file = "/root/pulled.yaml"
-	harness.WriteFile(t, w.operator, bytes.NewReader(w.output(t, "inventory", "pull", "root@"+w.servers()[1].Addr.String())), file, "600")
-	return file
+	return f.Write(t, "pulled.yaml", f.OK(t, "inventory", "pull", "root@"+f.Servers[1].Addr.String()).Stdout)
 }
 
 // hasIdentity checks that the hosts have the inventory, and refuse that of
 // another ensemble. An upgrade does not change the configuration, so a plan
 // restarts no server only if the release wrote the same as today's version.
-func (w *world) hasIdentity(t *testing.T, epoch int64, commit string) {
+func hasIdentity(t *testing.T, f *fixture.Fixture, epoch int64, commit string) {
 	t.Helper()
 	plan := func(file string) string {
 		var report struct{ Plan json.RawMessage }
-		must(t, json.Unmarshal(w.output(t, "plan", "-i", file, "-o", "json"), &report))
+		harness.Must(t, json.Unmarshal([]byte(f.OK(t, "plan", "-i", file, "-o", "json").Stdout), &report))
 		return string(report.Plan)
 	}
-	file := w.pull(t)
+	file := pull(t, f)
 	if own, pulled := plan(inventory), plan(file); own != pulled || own == "" {
 		t.Errorf("the plan of the inventory is\n%s\nand that of the one on the hosts\n%s", own, pulled)
 	}
@@ -114,25 +100,22 @@ func (w *world) hasIdentity(t *testing.T, epoch int64, commit string) {
 		}
 	}
 
-	const foreign = "/root/staging.yaml"
-	harness.WriteFile(t, w.operator, strings.NewReader(strings.Replace(members{voters: []int{1}}.text(w), "name: operations", "name: staging", 1)), foreign, "600")
+	foreign := f.Write(t, "staging.yaml", strings.Replace(members{voters: []int{1}}.text(f), "name: operations", "name: staging", 1))
 	for _, command := range []string{"uninstall", "stop"} {
-		if code, out := w.zkctl(t, command, "-i", foreign, "--yes"); code != 1 || !strings.Contains(out, "operations") {
-			t.Errorf("%s with the inventory of another ensemble: exit status %d\n%s", command, code, out)
-		}
+		f.Expect(t, 1, "zkctl "+command+" --yes -i "+foreign, "operations")
 	}
-	if now := w.status(t); now.Verdict != "healthy" || now.epoch(t) != epoch {
+	if now := f.Status(t, inventory); now.Verdict != "healthy" || now.Epoch() != epoch {
 		t.Errorf("the inventory of another ensemble has disturbed this one: %+v", now)
 	}
 }
 
-// runs checks whether all servers run the program of a commit.
-func (w *world) runs(t *testing.T, commit string, want bool) {
+// runs checks that all servers run the program of an operator.
+func runs(t *testing.T, f *fixture.Fixture) {
 	t.Helper()
-	for _, h := range w.servers() {
-		out := execIn(t, h, `"/proc/$(cat /var/lib/zkctl/zkdata/zookeeper_server.pid)/exe" version`)
-		if strings.Contains(out, commit) != want {
-			t.Errorf("%s runs %s; it should be %s: %v", h.Name, out, commit, want)
+	want := harness.Exec(t, f.Operator, "cksum <$1", f.Program)
+	for _, h := range f.Servers {
+		if harness.Exec(t, h, "cksum </proc/$(cat /var/lib/zkctl/zkdata/zookeeper_server.pid)/exe") != want {
+			t.Errorf("%s does not run %s", h.Name, f.Program)
 		}
 	}
 }

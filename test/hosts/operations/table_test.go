@@ -3,8 +3,6 @@ package operations
 import (
 	"slices"
 	"testing"
-
-	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An operation changes an ensemble.
@@ -18,7 +16,7 @@ type operation struct {
 	silent  int                      // how many changes of its plan are reported only as a part of a restart
 	elects  int64                    // how many new leaders the operation needs
 	secures bool                     // clients need a login afterwards
-	usual   string                   // the fault in a usual run; "" if there is none
+	usual   string                   // the fault with which it always runs; "" if there is none
 	engine  string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
 	instead string                   // the command that follows the interruption; "" if it is the same one
 }
@@ -30,12 +28,12 @@ func keep(n int) func(*scene) members {
 	return func(s *scene) members {
 		m := s.from
 		m.voters = nil
-		for i, h := range s.servers() {
+		for i, h := range s.Servers {
 			if h.Name == s.leader {
 				m.voters = append(m.voters, i+1)
 			}
 		}
-		for i := range s.servers() {
+		for i := range s.Servers {
 			if len(m.voters) < n && !slices.Contains(m.voters, i+1) {
 				m.voters = append(m.voters, i+1)
 			}
@@ -61,7 +59,7 @@ func operations() []operation {
 	}
 	// install refuses to take out most of the voters at once.
 	followers := func(s *scene) (commands []string) {
-		for _, h := range s.servers() {
+		for _, h := range s.Servers {
 			if h.Name != s.leader {
 				commands = append(commands, "remove "+h.Name+" --yes")
 			}
@@ -115,17 +113,17 @@ func operations() []operation {
 
 // loseDisk removes everything from the follower's host.
 func loseDisk(t *testing.T, s *scene) {
-	s.wipe(t, []*testbed.Host{s.host(t, s.follower)})
+	s.Wipe(t, s.Named(t, s.follower))
 }
 
 func upgrade(t *testing.T, s *scene) {
-	s.ok(t, "upgrade", "-i", inventory, "--yes", "--binary", next)
+	s.Expect(t, 0, line("upgrade --yes --binary "+next))
 }
 
 // backUp makes a backup, which has all writes that were acknowledged before.
 func backUp(t *testing.T, s *scene) {
 	s.gone[0] = len(s.writer.Acked())
-	s.ok(t, "backup", "-i", inventory, "--to", "/root/backups")
+	s.Expect(t, 0, line("backup --to /root/backups"))
 	s.writer.Progress(t)
 }
 
@@ -133,5 +131,5 @@ func backUp(t *testing.T, s *scene) {
 func restored(_ *testing.T, s *scene) { s.gone[1] = len(s.writer.Acked()) }
 
 func verifyBackups(t *testing.T, s *scene) {
-	s.ok(t, "backup", "verify", "/root/backups/*.tar.gz")
+	s.Expect(t, 0, "zkctl backup verify /root/backups/*.tar.gz")
 }

@@ -14,6 +14,9 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A migration replaces three servers of Apache ZooKeeper on this machine.
@@ -38,7 +41,7 @@ paths: {baseDir: '%[1]s/{name}', binary: %[1]s/bin/zkctl}
 config: {tickTime: 200, initLimit: 50, syncLimit: 25, preAllocSize: 1024, admin.enableServer: false}
 hosts:
 %s`, m.dir, strings.Join(hosts, ""))
-	must(t, os.WriteFile(filepath.Join(m.dir, "hosts.yaml"), []byte(text), 0o600))
+	harness.Must(t, os.WriteFile(filepath.Join(m.dir, "hosts.yaml"), []byte(text), 0o600))
 }
 
 func (m migration) zkctl(t *testing.T, args ...string) (string, error) {
@@ -65,7 +68,7 @@ func (m migration) refuses(t *testing.T, hosts []string, says ...string) {
 	if after := listing(t, m.Dir(1)); after != before {
 		t.Errorf("the files were\n%s\nand are\n%s", before, after)
 	}
-	if *chatty {
+	if *fixture.Chatty {
 		t.Log(out)
 	}
 }
@@ -77,8 +80,8 @@ func listing(t *testing.T, dir string) string {
 
 func (m migration) connect(t *testing.T, sid int) *zk.Conn {
 	t.Helper()
-	c := gozk.Client{Timeout: sessionTimeout}.Dial(t, m.Addr(sid))
-	eventually(t, "a session", func() error {
+	c := gozk.Client{Timeout: fixture.SessionTimeout}.Dial(t, m.Addr(sid))
+	fixture.Eventually(t, "a session", func() error {
 		_, err := c.Sync("/")
 		return err
 	})
@@ -89,6 +92,7 @@ func (m migration) connect(t *testing.T, sid int) *zk.Conn {
 // the ensemble, with and without the old zoo.cfg. Then it migrates one server
 // after the other.
 func TestTakeOver(t *testing.T) {
+	sample.Omit(t)
 	testutil.Long(t, "starts Apache ZooKeeper")
 	t.Parallel()
 	java := ensemble.Java(t)
@@ -121,12 +125,12 @@ func TestTakeOver(t *testing.T) {
 		m.refuses(t, right[:1], source, "- {name: zk2, address: "+second+", id: 2, ", "- {name: zk3, ")
 	}
 	mistakes("DIR/zoo.cfg has server.2")
-	must(t, os.Remove(filepath.Join(m.Dir(1), "zoo.cfg")))
+	harness.Must(t, os.Remove(filepath.Join(m.Dir(1), "zoo.cfg")))
 	mistakes("the newest snapshot in DIR/zkdata has server.2")
 
 	// zk1 has no zoo.cfg any more, and zk2 reaches its data through a symbolic link.
 	link := filepath.Join(m.dir, "link")
-	must(t, os.Symlink(filepath.Join(m.Dir(2), "zkdata"), link))
+	harness.Must(t, os.Symlink(filepath.Join(m.Dir(2), "zkdata"), link))
 	m.write(t, right[0], m.host(2, "dataDir: "+link+", dataLogDir: DIR/zkdatalog/"), right[2])
 	for sid := 1; sid <= 3; sid++ {
 		if sid > 1 {
@@ -136,7 +140,7 @@ func TestTakeOver(t *testing.T) {
 		if err != nil || sid > 1 && !strings.Contains(out, "snapCount: 20") {
 			t.Fatalf("zk%d: %v\n%s", sid, err, out)
 		}
-		if *chatty {
+		if *fixture.Chatty {
 			t.Log(out)
 		}
 		names, _, err := m.connect(t, sid).Children("/")
