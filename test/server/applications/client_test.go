@@ -32,16 +32,13 @@ func TestJavaClientSecured(t *testing.T) {
 	j := *w.compileWith(t, "ClientDriver", ensemble.ClassPathOf(t, newestClient))
 	for _, c := range []struct {
 		release     string
-		sampled     bool
 		withoutLast string // the result of a create without the last option
 	}{
-		{newestClient, true, "AUTHFAILED"}, {ensemble.Line39, true, "AUTHFAILED"}, {"3.9.4", false, "AUTHFAILED"},
-		{"3.9.3", false, "OK"}, {"3.8.6", false, "OK"}, {"3.7.2", false, "OK"}, {"3.6.4", false, "OK"}, {"3.5.10", false, "OK"},
+		{newestClient, "AUTHFAILED"}, {ensemble.Line39, "AUTHFAILED"}, {"3.9.4", "AUTHFAILED"},
+		{"3.9.3", "OK"}, {"3.8.6", "OK"}, {"3.7.2", "OK"}, {"3.6.4", "OK"}, {"3.5.10", "OK"},
 	} {
 		t.Run(c.release, func(t *testing.T) {
-			if !c.sampled {
-				sample.Omit(t)
-			}
+			sample.Case(t, c.release == newestClient)
 			path, options := "/app/"+c.release, w.secure(t, "app", password)
 			driver := javaClient(t, j, c.release, options)
 			wantCreate(t, driver, path, "OK")
@@ -56,6 +53,7 @@ func TestJavaClientSecured(t *testing.T) {
 	}
 	t.Run("restart", func(t *testing.T) {
 		sample.Omit(t)
+		w := &world{w.Case(t), w.site, w.tls}
 		driver := javaClient(t, j, newestClient, w.secure(t, "app", password))
 		driver.do(t, "load")
 		w.run(t, driver, "restart")

@@ -7,7 +7,9 @@
 // A restart keeps plain connections. Java, Curator, kazoo and C clients must report no change of state through an upgrade and a
 // rollback, and a Flink job must run on through an upgrade. Each of them must notice a restart with --close-connections.
 //
-// The integration tier runs these four clients. It makes the smallest form of Kafka, HBase and Dubbo reconnect in a restart, and lets
-// the newest Java clients log in with TLS. make applications runs everything.
+// The fixture checks zkctl's promises for each operation as well.
+//
+// The integration tier lets the newest Java client log in with TLS. Its samples run these four clients and the other Java clients,
+// and make the smallest form of Kafka, HBase and Dubbo reconnect in a restart. make applications runs everything.
 // TestSpeed prints its figures with -v; they mean something only on a quiet machine.
 package applications

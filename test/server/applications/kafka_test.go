@@ -83,6 +83,7 @@ func (k *kafka) fail(t *testing.T, w *world) {
 }
 
 func TestKafkaRestart(t *testing.T) {
+	sample.Omit(t)
 	w := steady(t)
 	k := newKafka(t, w.site, kafka39()).boot(t, 1).load(t)
 	w.run(t, k.driver, closingRestart)

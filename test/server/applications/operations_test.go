@@ -47,14 +47,14 @@ const closingRestart = "restart --close-connections"
 // nextBuild gives the operator another build of zkctl, and returns the command that upgrades to it.
 func (w *world) nextBuild(t *testing.T) string {
 	t.Helper()
-	w.MustOperate(t, "cp /usr/local/bin/zkctl next && echo >>next") // any change makes it another program
+	w.Expect(t, 0, "cp /usr/local/bin/zkctl next && echo >>next") // any change makes it another program
 	return "upgrade --binary ./next"
 }
 
 // requireBuild checks that the process of each server runs the same program as a file of the operator.
 func (w *world) requireBuild(t *testing.T, file string) {
 	t.Helper()
-	want := strings.TrimSpace(w.MustOperate(t, "cksum <"+file))
+	want := strings.TrimSpace(w.Expect(t, 0, "cksum <"+file).Stdout)
 	for _, h := range w.Servers {
 		if got := harness.Exec(t, h, "cksum </proc/$(cat /var/lib/zkctl/zkdata/zookeeper_server.pid)/exe"); got != want {
 			t.Fatalf("the server on %s runs a program with the checksum %s, but %s has %s", h.Name, got, file, want)
@@ -87,12 +87,12 @@ func (w *world) silenceLeader(t *testing.T, driver *process) {
 	_, err = abandoned.Create(t.Context(), parent+"/session", nil, client.Ephemeral)
 	must(t, err)
 	abandoned.Leave()
-	leader := w.Servers[slices.IndexFunc(w.healthy(t).Servers, func(s struct{ Leader bool }) bool { return s.Leader })]
+	leader := w.Leader(t, inventory)
 	must(t, leader.Pause(t.Context()))
 	driver.do(t, "work")
 	w.awaitChildren(t, parent, 0)
 	must(t, leader.Resume(t.Context()))
-	w.healthy(t)
+	w.Healthy(t, inventory)
 }
 
 // migrate replaces Apache's servers, goes back, and replaces them for good.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,15 +14,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // patience limits each wait. HBase needs minutes to start on a busy machine.
 const patience = 10 * time.Minute
+
+const inventory = "hosts.yaml"
 
 var (
 	logLevel = flag.String("applications.log", "warn", "the log level of the applications")
@@ -36,29 +39,23 @@ func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
 // A world has three servers, the operator's host, and the site of an application.
 type world struct {
-	*apachebed.Bed
+	*fixture.Fixture
 	*site
 	tls *tls.Config // nil for an open ensemble
 }
 
-func newWorld(t *testing.T, b *apachebed.Bed) *world {
-	t.Cleanup(func() {
-		if t.Failed() {
-			t.Log(harness.Logs(b.Servers, "tail -n 40 /var/log/zkctl/zookeeper.log"))
-		}
-	})
-	return &world{Bed: b, site: &site{dir: t.TempDir(), address: b.Controller().Addr.String(), command: b.Controller().Command}}
+func newWorld(t *testing.T, f *fixture.Fixture) *world {
+	return &world{Fixture: f, site: &site{dir: t.TempDir(), address: f.Controller().Addr.String(), command: f.Controller().Command}}
 }
 
 // installed runs zkctl init with flags, edits the inventory with a script for sed, and installs it.
 func installed(t *testing.T, flags, edit string) *world {
 	t.Helper()
-	tb := harness.Boot(t, testbed.Options{Hosts: 4, NoSync: true, BootTimeout: patience})
-	w := newWorld(t, &apachebed.Bed{Testbed: tb, Servers: tb.Hosts()[:3], Operator: tb.Host(3)})
+	w := newWorld(t, fixture.Boot(t, testbed.Options{Hosts: 4, NoSync: true}).WithOperator(t).Case(t))
 	for _, h := range w.Servers {
 		flags += " " + h.Addr.String()
 	}
-	w.MustOperate(t, "zkctl init -f hosts.yaml "+flags+" && sed -i '"+edit+"' hosts.yaml")
+	w.Expect(t, 0, "zkctl init -f hosts.yaml "+flags+" && sed -i '"+edit+"' hosts.yaml")
 	out := w.zkctl(t, "install --yes")
 	if connect := w.learnServers(t); !strings.Contains(out, "Connect string: "+connect) {
 		t.Errorf("install did not print the connect string %s:\n%s", connect, out)
@@ -101,46 +98,29 @@ func secured(t *testing.T, edit string) (w *world, password string) {
 	w.write(t, "ca.pem", ca)
 	w.tls = &tls.Config{RootCAs: x509.NewCertPool()}
 	w.tls.RootCAs.AppendCertsFromPEM([]byte(ca))
-	w.Login = &client.SASL{User: "admin", Password: read("hosts-secrets/admin")}
+	w.SASL = &client.SASL{User: "admin", Password: read("hosts-secrets/admin")}
 	return w, read("hosts-secrets/app")
 }
 
 // adopted returns an ensemble of Apache's servers with an inventory.
 func adopted(t *testing.T, layout apachebed.Layout) *world {
 	t.Helper()
-	w := newWorld(t, apachebed.Start(t, apachebed.Options{Layout: layout, ByAddress: true, Config: []string{"tickTime=2000"}}))
-	w.MustOperate(t, "zkctl adopt root@"+w.Servers[0].Addr.String()+" >hosts.yaml")
+	w := newWorld(t, apachebed.Start(t, apachebed.Options{Layout: layout, ByAddress: true, Config: []string{"tickTime=2000"}}).Fixture)
+	w.Expect(t, 0, "zkctl adopt root@"+w.Servers[0].Addr.String()+" >hosts.yaml")
 	w.learnServers(t)
 	return w
 }
 
 func (w *world) zkctl(t *testing.T, args string) string {
 	t.Helper()
-	return w.MustOperate(t, "zkctl "+args+" -i hosts.yaml")
-}
-
-type status struct {
-	Connect string
-	Servers []struct{ Leader bool }
-}
-
-// healthy waits until the ensemble is healthy.
-func (w *world) healthy(t *testing.T) (s status) {
-	t.Helper()
-	eventually(t, "a healthy ensemble", func() error {
-		out, err := w.Operate(t, "zkctl status -i hosts.yaml -o json 2>/dev/null")
-		if err != nil {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return json.Unmarshal([]byte(out), &s)
-	})
-	return s
+	return w.Expect(t, 0, "zkctl "+args+" -i "+inventory).All()
 }
 
 // learnServers gives the site the connect string of zkctl status, and returns it.
 func (w *world) learnServers(t *testing.T) string {
 	t.Helper()
-	connect := w.healthy(t).Connect
+	w.Healthy(t, inventory)
+	connect := testutil.JSON[struct{ Connect string }](t, []byte(w.OK(t, "status", "-i", inventory, "-o", "json").Stdout)).Connect
 	w.servers = strings.Split(connect, ",")
 	return connect
 }
