@@ -5,12 +5,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-)
 
-type finding struct {
-	Code, On, What, Advice string
-	Commands               []string
-}
+	"github.com/zkctl/zkctl/test/internal/fixture"
+)
 
 var (
 	// changesHost matches the advised commands for a host that change something and need no terminal. Mounts are
@@ -31,27 +28,26 @@ func (w *world) worthTyping(line string) bool {
 }
 
 // doctor returns the findings of zkctl doctor, and whether it could look for them.
-func (w *world) doctor(c *cluster, s *sheet) ([]finding, bool) {
+func (w *world) doctor(c *cluster, s *sheet) ([]fixture.Finding, bool) {
 	file := w.save(c, s)
 	r := w.run("zkctl doctor -o json --timeout 2s -i " + file)
-	var report struct{ Findings []finding }
-	if err := json.Unmarshal([]byte(r.stdout), &report); err != nil && r.status != 1 {
-		w.fail("zkctl doctor has exit status %d and prints no JSON: %v\n%s", r.status, err, r.text)
+	var report fixture.Diagnosis
+	if err := json.Unmarshal([]byte(r.Stdout), &report); err != nil && r.Code != 1 {
+		w.fail("zkctl doctor has exit status %d and prints no JSON: %v\n%s", r.Code, err, r.text)
 	}
 	var codes []string
 	for _, f := range report.Findings {
-		codes = append(codes, f.On+": "+f.Code)
+		codes = append(codes, f.On+": "+string(f.Code))
 	}
-	w.tell("$ zkctl doctor -i %s    # exit status %d, %q", file, r.status, codes)
-	w.quote(r.text)
-	return report.Findings, r.status != 1
+	w.tell("$ zkctl doctor -i %s    # exit status %d, %q", file, r.Code, codes)
+	return report.Findings, r.Code != 1
 }
 
 // decide takes a step that doctor names only in words, because it may give up writes.
 func (w *world) decide(c *cluster) {
 	findings, _ := w.doctor(c, c.current())
 	advises := func(words string) bool {
-		return slices.ContainsFunc(findings, func(f finding) bool { return strings.Contains(f.Advice, words) })
+		return slices.ContainsFunc(findings, func(f fixture.Finding) bool { return strings.Contains(f.Advice, words) })
 	}
 	switch {
 	case c.unfinished != nil && advises("run it again"):
@@ -67,7 +63,7 @@ func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
 	if !ok {
 		return refused
 	}
-	useful := where(findings, func(f finding) bool { return slices.ContainsFunc(f.Commands, w.worthTyping) })
+	useful := where(findings, func(f fixture.Finding) bool { return slices.ContainsFunc(f.Commands, w.worthTyping) })
 	w.rand.Shuffle(len(useful), func(i, j int) { useful[i], useful[j] = useful[j], useful[i] })
 	last := done
 	for _, f := range useful[:min(limit, len(useful))] {
@@ -77,7 +73,7 @@ func (w *world) followAdvice(c *cluster, s *sheet, limit int) outcome {
 }
 
 // typeAdvice types the commands of a finding until one fails. It returns the inventory, which they may have changed.
-func (w *world) typeAdvice(c *cluster, s *sheet, f finding) (*sheet, outcome) {
+func (w *world) typeAdvice(c *cluster, s *sheet, f fixture.Finding) (*sheet, outcome) {
 	for _, line := range where(f.Commands, w.worthTyping) {
 		if newAddress.MatchString(line) {
 			h := w.spareFor(c)
@@ -87,7 +83,7 @@ func (w *world) typeAdvice(c *cluster, s *sheet, f finding) (*sheet, outcome) {
 			line = newAddress.ReplaceAllString(line, "--address "+h.Addr.String())
 		}
 		r := w.enter(command{c, s, w.confirmed(line)})
-		w.reach.step("advice for "+f.Code, r.outcome)
+		w.reach.step("advice for "+string(f.Code), r.outcome)
 		if r.asksForRevert() {
 			w.complain("zkctl refuses what doctor has advised, because the inventory is outdated")
 		}

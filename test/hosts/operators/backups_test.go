@@ -52,7 +52,7 @@ func (w *world) noteBackup(c *cluster, r result, owed writes) {
 	}
 }
 
-var writtenName = regexp.MustCompile(parent + `/([a-z]+-h\d+-\d{9})`)
+var writtenName = regexp.MustCompile(parent + `/([a-z\d]+-\d+)`)
 
 // writesIn finds the paths of the writers' znodes in the bytes of a backup.
 func (w *world) writesIn(file string) writes {

@@ -47,6 +47,7 @@ func (w *world) sicken(c *cluster, illness string, infect func(*world, *cluster,
 	}
 	w.tell("the disk of %s is %s", h.Name, illness)
 	must(w.t, infect(w, c, h))
+	w.sick = true
 	w.t.Cleanup(func() { _ = h.ThawDisk() }) // after a failure
 	w.check(c)
 	if w.chance(40) {
@@ -60,6 +61,7 @@ func (w *world) sicken(c *cluster, illness string, infect func(*world, *cluster,
 	if illness == "full" {
 		must(w.t, h.FreeDisk(w.t.Context(), "/var"))
 	}
+	w.sick = false
 	w.kill(h)
 	if r.outcome != done && words[0] != "stop" && w.zkctl(c, s, words...).outcome == done {
 		w.complain("a sick host is harder to take out than a dead one: zkctl %s works only after %s is switched off", words[0], h.Name)
@@ -82,17 +84,17 @@ func (w *world) writeWithOldFile(c *cluster) {
 	lost := w.lost(c)
 	w.tell("%s are on", names(lost))
 	w.each(where(lost, func(h *host) bool { return !h.On() }), func(h *host) error { return h.Boot(w.t.Context()) })
-	for began := time.Now(); time.Since(began) < 5*time.Second && c.writers[lost[0].index].mode(w.t.Context()) == ""; {
+	for began := time.Now(); time.Since(began) < 5*time.Second && c.writers[lost[0].index].role(w.t.Context()).mode == ""; {
 		time.Sleep(200 * time.Millisecond) // for an election among them, which need not come
 	}
 	file := w.save(c, c.versions[len(c.versions)-2].as("outdated", "colleague.yaml"))
-	for range 6 {
-		name, acknowledged := fmt.Sprintf("colleague-%09d", w.tools.written.Add(1)), c.ledger.begin()
+	for n := range 6 {
+		name, began := fmt.Sprintf("colleague%d-%d", w.step, n), time.Now()
 		line := "zkctl znode create " + parent + "/" + name + " --timeout 5s -i " + file
 		r := w.run(line)
-		w.tell("$ %s    # exit status %d", line, r.status)
-		if w.quote(r.text); r.status == 0 {
-			acknowledged(name)
+		w.tell("$ %s    # exit status %d", line, r.Code)
+		if r.Code == 0 {
+			c.ledger.record(name, began)
 		}
 		w.count(nil, r.outcome)
 	}

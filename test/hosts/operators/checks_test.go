@@ -13,8 +13,22 @@ import (
 type view struct {
 	serving []*host // their servers have acknowledged a write
 	leader  *host
+	roles   roles  // just before those writes
 	had     writes // all of them had these writes
 	whole   bool   // every member serves
+}
+
+// roles has the roles of the servers of an ensemble, by the index of the host.
+type roles []role
+
+// probe asks the port of an ensemble on every host for the role of its server.
+func (w *world) probe(c *cluster) roles {
+	all := make(roles, len(w.hosts))
+	w.each(where(w.hosts, func(h *host) bool { return h.On() && w.isFor(c, h) }), func(h *host) error {
+		all[h.index] = c.writers[h.index].role(w.t.Context())
+		return nil
+	})
+	return all
 }
 
 // check examines both ensembles after a step. It asks zkctl status about those that the step concerned.
@@ -40,7 +54,7 @@ func (w *world) settle(c *cluster) {
 	for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(200 * time.Millisecond) {
 		var modes []string
 		for _, h := range running {
-			modes = append(modes, c.writers[h.index].mode(w.t.Context()))
+			modes = append(modes, c.writers[h.index].role(w.t.Context()).mode)
 		}
 		if !slices.Contains(modes, "") && (slices.Contains(modes, "leader") || slices.Contains(modes, "standalone")) {
 			return
@@ -51,21 +65,12 @@ func (w *world) settle(c *cluster) {
 // checkWrites writes through every server of an ensemble. A server that acknowledges the write must have all earlier ones.
 func (w *world) checkWrites(c *cluster) {
 	owed := c.ledger.now()
-	has, modes := make([]writes, len(w.hosts)), make([]string, len(w.hosts))
-	w.each(where(w.hosts, func(h *host) bool { return c.writers[h.index].counts() }), func(h *host) error {
-		wr := c.writers[h.index]
-		for range 2 { // the first attempt may find a connection to a server that is gone
-			if modes[h.index] = wr.mode(w.t.Context()); modes[h.index] == "" {
-				break
-			}
-			if found, err := wr.write(w.t.Context(), true); err == nil {
-				has[h.index] = found
-				break
-			}
-		}
+	has, seen := make([]writes, len(w.hosts)), w.probe(c)
+	w.each(where(w.hosts, func(h *host) bool { return seen[h.index].mode != "" && c.writers[h.index].counts() }), func(h *host) error {
+		has[h.index] = c.writers[h.index].list(w.t.Context())
 		return nil
 	})
-	c.view = view{had: owed}
+	c.view = view{had: owed, roles: seen}
 	for _, h := range w.hosts {
 		if has[h.index] == nil {
 			continue
@@ -74,7 +79,7 @@ func (w *world) checkWrites(c *cluster) {
 			w.fail("lost writes: the server of %s on %s serves without %d of %d acknowledged writes, such as %s", c.label, h.Name, len(lost), len(owed), lost[0])
 		}
 		c.view.serving = append(c.view.serving, h)
-		if modes[h.index] == "leader" {
+		if seen[h.index].mode == "leader" {
 			c.view.leader = h
 		}
 	}
@@ -93,17 +98,36 @@ func (a writes) without(b writes) []string {
 	return where(slices.Sorted(maps.Keys(a)), func(name string) bool { return !b[name] })
 }
 
-// checkHealthy checks the writes, and that zkctl status says HEALTHY with an inventory only if that is true. An election can
-// begin between the two looks, so a verdict is wrong only if it is wrong several times.
+// checkHealthy checks the writes, and that zkctl status says HEALTHY with an inventory only if that is true.
 func (w *world) checkHealthy(c *cluster, s *sheet) {
-	for attempt := 1; ; attempt++ {
-		r := w.run("zkctl status -o json --timeout 1s -i " + w.save(c, s))
+	file := w.save(c, s)
+	w.checkVerdict(c, s, "zkctl status -i "+file, w.probe(c), func() bool {
+		r := w.run("zkctl status -o json --timeout 1s -i " + file)
 		var status struct{ Verdict string }
-		if err := json.Unmarshal([]byte(r.stdout), &status); err != nil && r.status != 1 {
-			w.fail("zkctl status has exit status %d and prints no JSON: %v\n%s", r.status, err, r.text)
+		if err := json.Unmarshal([]byte(r.Stdout), &status); err != nil && r.Code != 1 {
+			w.fail("zkctl status has exit status %d and prints no JSON: %v\n%s", r.Code, err, r.text)
 		}
-		w.checkWrites(c)
-		if status.Verdict != "healthy" && r.status != 0 {
+		return status.Verdict == "healthy" || r.Code == 0
+	})
+}
+
+// checkClaim checks the HEALTHY with which a command has ended. atEnd is from that moment. A server that serves only later
+// does not make the claim true.
+func (w *world) checkClaim(c *cluster, s *sheet, atEnd roles) {
+	late := where(w.hostsOf(s), func(h *host) bool { return atEnd[h.index].mode == "" && !c.writers[h.index].givenUp.Load() })
+	if len(late) > 0 {
+		w.complain("false HEALTHY: the command says so, but %s did not serve when it ended", names(late))
+		return
+	}
+	w.checkVerdict(c, s, "the command", atEnd, func() bool { return true })
+}
+
+// checkVerdict gets a verdict, checks the writes, and compares the two. An election can begin in between, so it looks again
+// if a role or an epoch has changed since the probe before. It forgives nothing else.
+func (w *world) checkVerdict(c *cluster, s *sheet, who string, before roles, saysHealthy func() bool) {
+	for range 10 {
+		healthy := saysHealthy()
+		if w.checkWrites(c); !healthy {
 			w.reach.checked("verdicts other than HEALTHY", 1)
 			return
 		}
@@ -112,28 +136,17 @@ func (w *world) checkHealthy(c *cluster, s *sheet) {
 			w.reach.checked("verdicts HEALTHY that were true", 1)
 			return
 		}
-		if w.misled {
-			return // one report is enough, and the seed may find more
-		}
-		if attempt == 3 {
-			w.quote(w.run("zkctl status -i " + w.save(c, s)).text)
-			w.complain("false HEALTHY: zkctl status -i %s says so, but %s", w.save(c, s), problem)
-			w.misled = true
+		after := w.probe(c)
+		if slices.Equal(before, c.view.roles) && slices.Equal(before, after) {
+			w.complain("false HEALTHY: %s says so, but %s", who, problem)
 			return
 		}
+		w.tell("%s says HEALTHY, and %s; the roles were %v, then %v and %v", who, problem, before, c.view.roles, after)
+		w.reach.checked("verdicts HEALTHY during which a role changed", 1)
 		w.settle(c)
+		before = w.probe(c)
 	}
-}
-
-// checkClaim checks the HEALTHY with which a command has ended.
-func (w *world) checkClaim(c *cluster, s *sheet) {
-	for attempt := 1; w.unhealthy(c, s) != "" && !w.misled; attempt++ {
-		if w.misled = attempt == 3; w.misled {
-			w.complain("false HEALTHY: the command says so, but %s", w.unhealthy(c, s))
-		}
-		w.settle(c)
-		w.checkWrites(c)
-	}
+	w.complain("%s says HEALTHY, but the roles of %s keep changing", who, c.label)
 }
 
 // unhealthy returns why the servers of an inventory are not a healthy ensemble in the last view, or "".

@@ -216,9 +216,9 @@ func (w *world) pull(c *cluster) {
 	if r.outcome != done || c.unfinished != nil {
 		return
 	}
-	if pulled := w.parse(r.stdout); !pulled.like(c.current()) {
+	if pulled := w.parse(r.Stdout); !pulled.like(c.current()) {
 		w.fail("the hosts of %s do not have the inventory that was applied last, which is %s", c.label, c.current().oneLine())
 	}
 	w.tell("the output becomes %s/hosts.yaml", c.label)
-	c.versions[len(c.versions)-1] = w.parse(r.stdout)
+	c.versions[len(c.versions)-1] = w.parse(r.Stdout)
 }

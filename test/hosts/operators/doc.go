@@ -7,12 +7,15 @@
 //   - the command did not touch the other ensemble;
 //   - HEALTHY is true.
 //
-// At the end all faults are repaired, and both ensembles must serve again.
+// The commands run through test/internal/fixture, which also checks its promises for each operation. At the end all
+// faults are repaired, and both ensembles must serve again.
 //
-// By default a few seeds run. More of them, or one with all output:
+// The integration tier runs no seed by itself. Without flags there are four sampled cases: one seed of each kind, which
+// follows from the commit and is among those of make operators. Seeds that flags ask for always run. Many of them, or one
+// with all output:
 //
 //	make operators SEEDS=200
-//	go test -v ./test/hosts/operators -operators.first 113 -operators.seeds 1 -operators.chatty
+//	go test -v ./test/hosts/operators -operators.first 113 -operators.seeds 1 -transcript
 //
 // To read the code, start with
 //
@@ -21,7 +24,8 @@
 //	steps_test.go      which step is next
 //	commands_test.go   what operators type; advice_test.go what doctor makes them type
 //	faults_test.go     what happens to hosts, and which faults can be survived
-//	typing_test.go     runs a command, and notes which writes it gave up
+//	typing_test.go     gives a command to the fixture, and notes which writes it gave up
+//	writers_test.go    a writer for each ensemble and host, and the ledger of their writes
 //	checks_test.go     lost writes and HEALTHY; untouched_test.go the other ensemble
 //	baddays_test.go    the seeds from 250001, with sick hosts, given-up hosts and ways back
 //	secrets_test.go    the seeds from 500001, with TLS and logins; disasters_test.go their hosts with older data

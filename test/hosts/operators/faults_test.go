@@ -149,7 +149,7 @@ func (w *world) cloneHost(c *cluster) {
 	for _, c := range w.clusters {
 		// The copy of a single server has nobody to keep it out. docs/disasters.md says so.
 		was := c.writers[original.index]
-		alone := c.current().voters() == 1 && slices.Contains(w.members(c), original) || was.mode(w.t.Context()) == "standalone"
+		alone := c.current().voters() == 1 && slices.Contains(w.members(c), original) || was.role(w.t.Context()).mode == "standalone"
 		c.writers[clone.index].givenUp.Store(alone || was.givenUp.Load())
 	}
 	must(w.t, clone.Boot(w.t.Context()))

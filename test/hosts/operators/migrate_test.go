@@ -40,12 +40,12 @@ func adoptedLayouts() []*layout {
 // adopt installs Apache ZooKeeper on the hosts of an ensemble, and returns its inventory.
 func (w *world) adopt(c *cluster) *sheet {
 	members := w.members(c)
-	apachebed.Install(w.t, w.tb, apachebed.Options{Layout: c.apache, Servers: len(members), Plain: true, ByAddress: true})
+	apachebed.Install(w.t, w.fixture.Testbed, apachebed.Options{Layout: c.apache, Servers: len(members), Plain: true, ByAddress: true})
 	r := w.run("zkctl adopt " + members[0].Addr.String())
-	if r.status != 0 {
-		w.fail("zkctl adopt has exit status %d:\n%s", r.status, r.text)
+	if r.Code != 0 {
+		w.fail("zkctl adopt has exit status %d:\n%s", r.Code, r.text)
 	}
-	return w.parse(r.stdout + "\nssh: {user: root, connectTimeout: 3s}\n")
+	return w.parse(r.Stdout + "\nssh: {user: root, connectTimeout: 3s}\n")
 }
 
 // migrationKinds returns the further steps of the seeds with Apache ZooKeeper.
@@ -118,7 +118,7 @@ func (w *world) checkEngines(cmd command, r result, before map[*host]string) {
 		}
 	}
 	w.reach.checked("hosts with the right engine", len(now))
-	if want == "" || r.status != 0 {
+	if want == "" || r.Code != 0 {
 		return
 	}
 	for _, m := range cmd.sheet.members {

@@ -14,15 +14,17 @@ import (
 )
 
 var (
-	first    = flag.Uint64("operators.first", 1, "the first seed")
-	seeds    = flag.Uint64("operators.seeds", sample.Or[uint64](1, 2), "number of seeds")
+	first    = flag.Uint64("operators.first", 1, "the first of the seeds that -operators.seeds counts")
+	seeds    = flag.Uint64("operators.seeds", 0, "number of seeds")
 	adopted  = flag.Uint64("operators.adopted", 0, "number of further seeds that begin with Apache ZooKeeper")
 	secured  = flag.Uint64("operators.secured", 0, "number of further seeds with TLS, logins and hosts that return with older data")
 	badDays  = flag.Uint64("operators.bad", 0, "number of further seeds with sick hosts, given-up hosts and ways back")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
 	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")
-	chatty   = flag.Bool("operators.chatty", false, "print the steps of all seeds, with the output of all commands")
 )
+
+// campaign is the number of usual seeds that make operators runs. It runs a fifth as many of each other kind.
+const campaign = 30
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
@@ -32,12 +34,25 @@ func TestOperators(t *testing.T) {
 	total := newReach()
 	slots := make(chan struct{}, max(*parallel, 1))
 	var running sync.WaitGroup
-	for _, seed := range slices.Concat(series(*first, *seeds), series(firstBadDay, *badDays), series(firstSecured, *secured), series(firstAdopted, *adopted)) {
+	start := func(name string, seed uint64, always bool) {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { play(t, seed, tools, total) })
+			t.Run(name, func(t *testing.T) {
+				sample.Case(t, always)
+				play(t, seed, tools, total)
+			})
 		})
+	}
+	asked := slices.Concat(series(*first, *seeds), series(firstBadDay, *badDays), series(firstSecured, *secured), series(firstAdopted, *adopted))
+	for _, seed := range asked {
+		start(fmt.Sprint("seed ", seed), seed, true)
+	}
+	if n := sample.Seed(); len(asked) == 0 { // the names stay the same, because the runner keeps a list of them
+		start("a usual seed", *first+n%campaign, false)
+		start("a bad day", firstBadDay+n%(campaign/5), false)
+		start("a secured seed", firstSecured+n%(campaign/5), false)
+		start("an adopted seed", firstAdopted+n%(campaign/5), false)
 	}
 	running.Wait()
 	total.report(t)
@@ -52,6 +67,8 @@ func series(first, count uint64) (all []uint64) {
 
 // play runs one seed.
 func play(t *testing.T, seed uint64, tools *tools, total *reach) {
+	t.Log("seed", seed)
+	tools.build(t)
 	w := newWorld(t, seed, tools, total)
 	defer w.report()
 	w.setUp()

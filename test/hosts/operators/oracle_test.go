@@ -3,6 +3,7 @@ package operators
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 func TestLedger(t *testing.T) {
@@ -13,21 +14,21 @@ func TestLedger(t *testing.T) {
 			t.Fatalf("the ledger has %q, want %q", got, want)
 		}
 	}
-	l.begin()("a")
+	l.record("a", time.Now())
 	backup := l.now()
-	l.begin()("b")
+	l.record("b", time.Now())
 	has("a", "b")
 
-	underWay := l.begin()
+	underWay := time.Now()
 	l.reset(backup, true)
-	underWay("c")
-	l.begin()("d")
+	l.record("c", underWay)
+	l.record("d", time.Now())
 	has("a")
 
-	underWay = l.begin()
+	underWay = time.Now()
 	l.open()
-	underWay("e")
-	l.begin()("f")
+	l.record("e", underWay)
+	l.record("f", time.Now())
 	has("a", "f")
 	if len(backup) != 1 {
 		t.Errorf("later writes have changed the backup to %v", backup)

@@ -133,7 +133,7 @@ func (w *world) checkSecrets(cmd command, r result) {
 	}
 	if step := addsAuthority.FindString(r.text); w.secrets.missing && r.outcome == refused && step != "" {
 		// A new host needs a certificate. The step is only planned, because the other operator would need its result.
-		if planned := w.run(step + " --dry-run -i " + w.save(cmd.c, cmd.c.current())); planned.status != 0 {
+		if planned := w.run(step + " --dry-run -i " + w.save(cmd.c, cmd.c.current())); planned.Code != 0 {
 			w.complain("zkctl refuses the way to a certificate that it has advised")
 		}
 	} else if w.secrets.missing && verb(cmd.line) != "install" && r.outcome != done && namesSecrets.MatchString(r.text) {
@@ -160,7 +160,7 @@ func (w *world) accepting(c *cluster, password string) []*host {
 		ctx, cancel := context.WithTimeout(w.t.Context(), answerLimit)
 		defer cancel()
 		session, err := client.Open(ctx, client.Config{
-			Servers: []string{c.writers[h.index].address()}, Dial: w.tb.Controller().Dial, SASL: &client.SASL{User: "app", Password: password},
+			Servers: []string{c.writers[h.index].address()}, Dial: w.fixture.Controller().Dial, SASL: &client.SASL{User: "app", Password: password},
 		})
 		if err == nil {
 			session.Leave()

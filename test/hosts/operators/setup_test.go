@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -71,7 +71,7 @@ func (w *world) setUp() {
 
 // awaitWhole waits until all members serve.
 func (w *world) awaitWhole(clusters ...*cluster) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(fixture.Patience)
 	for w.check(clusters...); slices.ContainsFunc(clusters, func(c *cluster) bool { return !c.view.whole }); w.check(clusters...) {
 		if time.Now().After(deadline) {
 			w.fail("the ensembles do not serve after their hosts have booted")
@@ -103,23 +103,27 @@ func (w *world) installed(l *layout) *testbed.Saved {
 			w.fail("%s cannot be installed from %s", c.label, c.current().oneLine())
 		}
 	}
-	w.stopWriters()
+	for _, wr := range slices.Concat(w.clusters[0].writers, w.clusters[1].writers) {
+		wr.stop()
+	}
 	w.copySecrets(w.dir, l.dir)
 	var err error
-	l.saved, err = w.tb.Save(w.t.Context(), l.dir)
-	must(w.t, errors.Join(err, w.tb.Close()))
+	l.saved, err = w.fixture.Save(w.t.Context(), l.dir)
+	must(w.t, errors.Join(err, w.fixture.Close()))
+	w.fixture.Servers = nil // they have no logs to print
 	return l.saved
 }
 
 // boot makes the testbed, and starts the writers.
 func (w *world) boot(l *layout, from *testbed.Saved) {
 	const spares = 3
-	tb := harness.Boot(w.t, testbed.Options{
+	w.fixture = fixture.Boot(w.t, testbed.Options{
 		Hosts: l.offset + 3 + spares, Spare: spares, From: from, Prepare: w.tools.prepare,
-		Dir: diskDir(w.t), DiskSize: 8 << 30, NoSync: true, BootTimeout: patience,
-	})
-	w.tb, w.hosts, w.twins = tb, nil, l.prod.dir == l.staging.dir
-	for i, h := range tb.Hosts() {
+		Dir: diskDir(w.t), DiskSize: 8 << 30, NoSync: true,
+	}).Case(w.t)
+	w.fixture.Dir, w.fixture.Log = w.dir, &w.log
+	w.hosts, w.twins = nil, l.prod.dir == l.staging.dir
+	for i, h := range w.fixture.Hosts() {
 		w.hosts = append(w.hosts, &host{Host: h, index: i, used: h.On()})
 	}
 	w.clusters = [2]*cluster{{label: "prod", settings: l.prod}, {label: "staging", settings: l.staging}}

@@ -4,27 +4,15 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"time"
-)
 
-// A story is what happened in a seed.
-type story struct {
-	steps  strings.Builder // one line for each command or fault
-	output strings.Builder // the same, with the output of the commands
-}
+	"github.com/zkctl/zkctl/internal/lists"
+)
 
 // tell adds a line to the story.
 func (w *world) tell(format string, args ...any) {
 	line := fmt.Sprintf("%2d  %s\n", w.step, fmt.Sprintf(format, args...))
-	w.story.steps.WriteString(line)
-	w.story.output.WriteString(time.Now().UTC().Format("15:04:05.000 ") + line)
-}
-
-// quote adds the output of a command to the story.
-func (w *world) quote(text string) {
-	for line := range strings.Lines(text) {
-		fmt.Fprintf(&w.story.output, "    | %s\n", strings.TrimSuffix(line, "\n"))
-	}
+	w.story.WriteString(line)
+	w.log.Printf("%s", strings.TrimSuffix(line, "\n"))
 }
 
 // complain reports a violation after which the seed can go on.
@@ -41,39 +29,23 @@ func (w *world) fail(format string, args ...any) {
 	w.t.FailNow()
 }
 
-// report prints the steps of a seed that has failed. All output and the logs of the servers go into a file.
+// report prints the steps of a seed that has failed. The fixture then prints the transcript.
 func (w *world) report() {
-	w.reach.ended(w.seed, w.t.Failed())
-	if *chatty {
-		w.t.Log("\n" + w.story.output.String())
-	}
-	if !w.t.Failed() {
+	if w.reach.ended(w.seed, w.t.Failed()); !w.t.Failed() {
 		return
 	}
 	repeat := fmt.Sprintf("go test -v ./test/hosts/operators -operators.first %d -operators.seeds 1 -operators.steps %d", w.seed, *steps)
 	if binary := os.Getenv("ZKCTL_TEST_BINARY"); binary != "" {
 		repeat = "ZKCTL_TEST_BINARY=" + binary + " " + repeat
 	}
-	file, err := os.CreateTemp("", fmt.Sprintf("zkctl-operators-%d-*.log", w.seed))
-	must(w.t, err)
-	defer file.Close()
-	_, err = file.WriteString(w.story.output.String() + w.serverLogs())
-	must(w.t, err)
-	w.t.Logf("the steps of seed %d:\n%s\nthe last output:\n%s\n\nall output, and the logs of the servers: %s\nto repeat it: %s",
-		w.seed, &w.story.steps, lastLines(w.story.output.String(), 30), file.Name(), repeat)
-}
-
-// serverLogs returns the end of the logs on the hosts that are on.
-func (w *world) serverLogs() string {
-	var b strings.Builder
+	w.t.Logf("the steps of seed %d:\n%s\nto repeat it: %s", w.seed, &w.story, repeat)
 	for _, h := range w.hosts {
 		for _, c := range w.clusters {
 			if log := h.read(c.logDir() + "/zookeeper.log"); log != "" && w.isFor(c, h) {
-				fmt.Fprintf(&b, "\n==== %s on %s\n%s\n%s\n", c.label, h.Name, h.read(c.confDir()+"/zoo.cfg"), lastLines(log, 150))
+				w.log.Printf("==== %s on %s\n%s\n%s", c.label, h.Name, h.read(c.confDir()+"/zoo.cfg"), lastLines(log, 150))
 			}
 		}
 	}
-	return b.String()
 }
 
 func lastLines(text string, n int) string {
@@ -83,9 +55,5 @@ func lastLines(text string, n int) string {
 
 // names returns the names of hosts for a sentence.
 func names(hosts []*host) string {
-	var all []string
-	for _, h := range hosts {
-		all = append(all, h.Name)
-	}
-	return strings.Join(all, ", ")
+	return strings.Join(lists.Map(hosts, func(h *host) string { return h.Name }), ", ")
 }

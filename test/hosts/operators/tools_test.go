@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -30,25 +29,35 @@ type tools struct {
 	adopted []*layout // for the seeds that begin with Apache ZooKeeper
 	secured []*layout // for those with TLS and logins
 
-	written atomic.Int64 // numbers the znodes; seeds start with those of the installation
-	help    sync.Map     // from the words of a command to its help
+	building sync.Mutex
+	help     sync.Map // from the words of a command to its help
 }
 
+// newTools is cheap. The first seed that runs calls build.
 func newTools(t *testing.T) *tools {
+	tl := &tools{layouts: layouts(), adopted: adoptedLayouts(), secured: securedLayouts(), releases: [2]string{t.TempDir(), t.TempDir()}}
+	for _, l := range slices.Concat(tl.layouts, tl.adopted, tl.secured) {
+		l.dir = t.TempDir()
+	}
+	return tl
+}
+
+// build makes the two releases, unless they exist.
+func (tl *tools) build(t *testing.T) {
 	t.Helper()
+	tl.building.Lock()
+	defer tl.building.Unlock()
+	if tl.prepare != "" {
+		return
+	}
 	source := ensemble.Binary(t)
 	// Symbols only make the uploads longer. Without binutils, they stay.
 	if stripped := filepath.Join(t.TempDir(), "zkctl"); exec.Command("strip", "-o", stripped, source).Run() == nil {
 		source = stripped
 	}
 	program := testutil.ReadFile(t, source)
-	tl := &tools{layouts: layouts(), adopted: adoptedLayouts(), secured: securedLayouts()}
-	for _, l := range slices.Concat(tl.layouts, tl.adopted, tl.secured) {
-		l.dir = t.TempDir()
-	}
 	var known strings.Builder
 	for i := range tl.releases {
-		tl.releases[i] = t.TempDir()
 		path := filepath.Join(tl.releases[i], "zkctl")
 		must(t, os.WriteFile(path, program, 0o755))
 		out := testutil.Output(t, exec.Command("cksum", path))
@@ -56,7 +65,6 @@ func newTools(t *testing.T) *tools {
 		tl.programs[i], program = program, append(program, "next"...)
 	}
 	tl.prepare = fmt.Sprintf(prepareHosts, known.String())
-	return tl
 }
 
 // prepareHosts makes hosts cheap, and gives them a data disk for each ensemble.

@@ -1,19 +1,15 @@
 package operators
 
 import (
-	"bytes"
 	"cmp"
-	"context"
-	"errors"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 )
 
 // A command is a line that an operator types for an ensemble.
@@ -25,8 +21,7 @@ type command struct {
 
 // A result is how a command has ended.
 type result struct {
-	status  int
-	stdout  string
+	fixture.Result
 	text    string // standard error, then standard output
 	changed bool   // it has reported a change on a host
 	outcome outcome
@@ -44,28 +39,24 @@ var (
 	reportsPanic  = regexp.MustCompile(`(?m)^(panic|fatal error): `)
 )
 
-// run runs a line of the shell on the operator's machine, which reaches only the hosts of the testbed.
-func (w *world) run(line string) result {
-	ctx, cancel := context.WithTimeout(w.t.Context(), patience)
-	defer cancel()
-	cmd := w.tb.Controller().Command(ctx, "/bin/sh", "-c", line)
-	cmd.Dir = w.dir
-	cmd.Env = []string{"HOME=" + w.tb.Home(), "USER=root", "GOMAXPROCS=1", "GOGC=400", "PATH=" + w.tools.releases[w.release] + ":" + w.dir + "/bin:/usr/bin:/bin"}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, nothing asks for a password
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if err := cmd.Run(); !errors.As(err, new(*exec.ExitError)) {
-		must(w.t, err)
-	}
-	r := result{status: cmd.ProcessState.ExitCode(), stdout: stdout.String(), text: stderr.String() + stdout.String()}
-	if ctx.Err() != nil || reportsPanic.MatchString(r.text) {
-		w.quote(r.text)
-		w.fail("%s has crashed, or did not end within %v", line, patience)
+// start starts a line of the shell with the operator's present zkctl. The fixture checks the promises of an operation.
+func (w *world) start(line string) *fixture.Cmd {
+	w.fixture.Program = filepath.Join(w.tools.releases[w.release], "zkctl")
+	w.fixture.Env = []string{"GOMAXPROCS=1", "GOGC=400", "PATH=" + w.tools.releases[w.release] + ":" + w.dir + "/bin:/usr/bin:/bin"}
+	return w.fixture.Command(w.t, line).Start(w.t)
+}
+
+func (w *world) run(line string) result { return w.wait(line, w.start(line)) }
+
+// wait waits for a command, and says how it has ended.
+func (w *world) wait(line string, typed *fixture.Cmd) result {
+	r := result{Result: typed.Wait(w.t)}
+	if r.text = r.Stderr + r.Stdout; r.Code < 0 || reportsPanic.MatchString(r.text) {
+		w.fail("%s has crashed, or did not end within %v", line, fixture.Patience)
 	}
 	r.changed = reportsChange.MatchString(r.text)
 	switch {
-	case r.status == 0 || r.status == 3: // 3: done, but not all is well
+	case r.Code == 0 || r.Code == 3: // 3: done, but not all is well
 		r.outcome = done
 	case r.changed:
 		r.outcome = failed
@@ -125,12 +116,20 @@ func (w *world) enter(cmd command) result {
 	engines := w.enginesOf(c)
 
 	c.setBusy(true)
-	began := time.Now()
-	r := w.run(cmd.line)
+	typed := w.start(cmd.line)
+	if w.sick {
+		w.fixture.CountFault() // the server fails when it next needs its disk, and the testbed does not see that moment
+	}
+	select {
+	case <-typed.Ended():
+	case <-time.After(fixture.Patience):
+		_ = typed.Process.Kill() // it may have ended just now
+	}
+	atEnd := w.probe(c) // the checks of the fixture take a while
+	r := w.wait(cmd.line, typed)
 	c.setBusy(false)
-	w.tell("$ %s    # %s, exit status %d, %.1f s", cmd.line, r.outcome, r.status, time.Since(began).Seconds())
-	w.quote(r.text)
-	if r.status == 2 && verb(cmd.line) != "" {
+	w.tell("$ %s    # %s, exit status %d, %.1f s", cmd.line, r.outcome, r.Code, r.Took.Seconds())
+	if r.Code == 2 && verb(cmd.line) != "" {
 		w.fail("zkctl does not understand this command line")
 	}
 
@@ -142,7 +141,7 @@ func (w *world) enter(cmd command) result {
 	w.check(c)
 	w.checkSecrets(cmd, r)
 	if strings.Contains(r.text, ": HEALTHY") {
-		w.checkClaim(c, w.parse(r.inventory))
+		w.checkClaim(c, w.parse(r.inventory), atEnd)
 	}
 	if cmd.sheet.kind != "" {
 		w.checkHealthy(c, cmd.sheet)

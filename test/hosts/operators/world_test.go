@@ -4,37 +4,36 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// patience limits the time for anything that must happen soon, on a busy machine.
-const patience = 3 * time.Minute
-
 // A world is the hosts, the two ensembles and the operator's machine of one seed.
 type world struct {
-	t      *testing.T
-	seed   uint64
-	tools  *tools
-	reach  *reach
-	story  story
-	misled bool // a false HEALTHY was reported
+	t     *testing.T
+	seed  uint64
+	tools *tools
+	reach *reach
+
+	story strings.Builder    // one line for each command or fault
+	log   harness.Transcript // the same, with the output of the commands
 
 	step int
 	kind string     // of the step
 	rand *rand.Rand // each step has its own, so a step that ends differently changes few later choices
 
-	tb          *testbed.Testbed
-	hosts       []*host
-	clusters    [2]*cluster
-	twins       bool // the ensembles have the same ports and directories, so a host has room for only one
-	stopWriters func()
+	fixture  *fixture.Fixture
+	hosts    []*host
+	clusters [2]*cluster
+	twins    bool // the ensembles have the same ports and directories, so a host has room for only one
+	sick     bool // a host is on and has a sick disk
 
 	dir     string // the operator's working directory
 	release int    // index of the operator's zkctl in tools.releases

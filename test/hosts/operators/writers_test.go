@@ -3,10 +3,9 @@ package operators
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"net"
+	"path"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 )
 
 const (
@@ -30,23 +30,18 @@ type writes map[string]bool
 type ledger struct {
 	mu     sync.Mutex
 	owed   writes
-	page   int  // counts the calls of reset
-	closed bool // the ensemble is half replaced, so new writes are given up in advance
+	since  time.Time // writes that began earlier do not count
+	closed bool      // the ensemble is half replaced, so new writes are given up in advance
 }
 
 func newLedger() *ledger { return &ledger{owed: make(writes)} }
 
-// begin is called before a write. The function that it returns records the acknowledgement.
-func (l *ledger) begin() func(name string) {
+// record notes that a write was acknowledged.
+func (l *ledger) record(name string, began time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	page := l.page
-	return func(name string) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if page == l.page && !l.closed {
-			l.owed[name] = true
-		}
+	if began.After(l.since) && !l.closed {
+		l.owed[name] = true
 	}
 }
 
@@ -60,9 +55,8 @@ func (l *ledger) now() writes {
 func (l *ledger) reset(owed writes, closed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.owed, l.closed = make(writes), closed
+	l.owed, l.closed, l.since = make(writes), closed, time.Now()
 	maps.Copy(l.owed, owed)
-	l.page++
 }
 
 // open makes new writes count again.
@@ -70,8 +64,7 @@ func (l *ledger) open() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.closed {
-		l.closed = false
-		l.page++
+		l.closed, l.since = false, time.Now()
 	}
 }
 
@@ -85,46 +78,71 @@ func (a writes) common(b writes) writes {
 // A writer writes through the port of one ensemble on one host, whether or not that host is a member. So it also finds
 // servers that should not serve.
 type writer struct {
-	w *world
-	c *cluster
-	h *host
+	w    *world
+	c    *cluster
+	h    *host
+	loop atomic.Pointer[hostclient.Writer]
 
 	busy    atomic.Bool
+	asked   atomic.Bool // a check waits for its writes
 	givenUp atomic.Bool // a confirmed command has left this server behind with its data
-
-	mu      sync.Mutex // held during a request
-	session *client.Client
 }
 
+var errNotCounted = errors.New("the server does not count for the ensemble")
+
 func (w *world) startWriters() {
-	ctx, cancel := context.WithCancel(w.t.Context())
-	var running sync.WaitGroup
-	w.stopWriters = func() { cancel(); running.Wait() }
-	w.t.Cleanup(w.stopWriters)
 	for _, c := range w.clusters {
 		for _, h := range w.hosts {
 			wr := &writer{w: w, c: c, h: h}
 			c.writers = append(c.writers, wr)
-			running.Go(func() { wr.run(ctx) })
+			wr.loop.Store(hostclient.NewWriter(hostclient.Options{
+				Client: client.Config{Servers: []string{wr.address()}, Dial: wr.dial(w.fixture.ClientConfig().Dial)},
+				Root:   parent, Pause: 10 * time.Millisecond, Steady: true, Value: func(string) []byte { return nil }, Then: wr.acknowledged,
+			}))
+			w.t.Cleanup(wr.stop)
 		}
 	}
 }
 
-func (wr *writer) run(ctx context.Context) {
-	defer wr.leave()
-	tick := time.NewTicker(busyPause)
-	defer tick.Stop()
-	for last := time.Now(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
+// stop ends the writes. The session is left to expire, because its server may be gone.
+func (wr *writer) stop() {
+	loop := wr.loop.Load()
+	if loop.Halt(); loop.Session() != nil {
+		loop.Session().Leave()
+	}
+}
+
+type dialer = func(ctx context.Context, network, address string) (net.Conn, error)
+
+// dial connects only for a new session. A session ends with its connection, so that a server with older data cannot turn the
+// writer away.
+func (wr *writer) dial(connect dialer) dialer {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		if loop := wr.loop.Load(); loop != nil && loop.Session() != nil && loop.Session().Err() == nil {
+			go loop.Session().Leave() // it waits for this function
+			return nil, errors.New("the connection is lost")
 		}
-		if wr.counts() && (wr.busy.Load() || time.Since(last) > idlePause) {
-			_, _ = wr.write(ctx, false) // servers may be down at any time
-			last = time.Now()
+		if !wr.counts() {
+			return nil, errNotCounted
+		}
+		return connect(ctx, network, address)
+	}
+}
+
+// acknowledged enters a write into the ledger, and waits until the next one is due.
+func (wr *writer) acknowledged(ctx context.Context, c *client.Client, write hostclient.Write) error {
+	if wr.counts() {
+		wr.c.ledger.record(path.Base(write.Path), write.Began)
+	}
+	for ctx.Err() == nil && c.Err() == nil {
+		if time.Sleep(20 * time.Millisecond); !wr.counts() {
+			return errNotCounted
+		}
+		if rested := time.Since(write.At); wr.asked.Load() || rested > idlePause || wr.busy.Load() && rested > busyPause {
+			break
 		}
 	}
+	return nil
 }
 
 // counts reports whether the host can have a server whose answers count for the ensemble.
@@ -134,92 +152,38 @@ func (wr *writer) address() string {
 	return net.JoinHostPort(wr.h.Addr.String(), strconv.Itoa(wr.c.port()))
 }
 
-// mode returns the role of the server, or "" if it does not serve.
-func (wr *writer) mode(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
-	conn, err := wr.w.tb.Controller().Dial(ctx, "tcp", wr.address())
-	if err != nil {
-		return ""
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if _, err := io.WriteString(conn, "srvr"); err != nil {
-		return ""
-	}
-	text, _ := io.ReadAll(conn) // a part of an answer has no mode
+// A role is what a server says about itself. It is empty if the server does not serve.
+type role struct {
+	mode  string
+	epoch uint32
+}
+
+func (wr *writer) role(ctx context.Context) role {
+	text, _ := fourletter.Client{Via: wr, Timeout: answerLimit}.Ask(ctx, wr.address(), fourletter.Srvr) // no answer has no mode
 	answer, _ := fourletter.ParseSrvr(text)
-	return answer.Mode
+	return role{answer.Mode, answer.Zxid.Epoch()}
 }
 
-// write creates a znode. With list, it then returns the znodes that the server has. These must include every write that any
-// server acknowledged before the call.
-func (wr *writer) write(ctx context.Context, list bool) (has writes, err error) {
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+// Dial connects for a four-letter word.
+func (wr *writer) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return wr.w.fixture.Controller().Dial(ctx, "tcp", address)
+}
+
+// list waits for a new write, and returns the znodes that the server then has, or nil if it acknowledges none. They must
+// include every write that any server acknowledged before the call.
+func (wr *writer) list(ctx context.Context) writes {
+	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
 	defer cancel()
-	if err := wr.connect(ctx); err != nil {
-		return nil, err
-	}
-	name := fmt.Sprintf("%s-%s-%09d", wr.c.label, wr.h.Name, wr.w.tools.written.Add(1))
-	acknowledged := wr.c.ledger.begin()
-	_, err = wr.session.Create(ctx, parent+"/"+name, nil)
-	if errors.Is(err, client.ErrNoNode) {
-		_, _ = wr.session.Create(ctx, parent, nil) // another writer may be faster
-		_, err = wr.session.Create(ctx, parent+"/"+name, nil)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if wr.counts() {
-		acknowledged(name)
-	}
-	if !list {
-		return nil, nil
-	}
-	children, _, err := wr.session.Children(ctx, parent)
-	has = make(writes, len(children))
-	for _, name := range children {
-		has[name] = true
-	}
-	return has, err
-}
-
-// connect opens a session unless there is one. A session ends with its connection, so that a server with older data cannot
-// turn the writer away.
-func (wr *writer) connect(ctx context.Context) (err error) {
-	if wr.session != nil && wr.session.Err() == nil {
-		return nil
-	}
-	if wr.mode(ctx) == "" {
-		return errors.New("the server does not serve")
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var dialed atomic.Bool
-	var opened atomic.Pointer[client.Client]
-	wr.session, err = client.Open(ctx, client.Config{
-		Servers: []string{wr.address()},
-		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if !dialed.Swap(true) {
-				return wr.w.tb.Controller().Dial(ctx, network, address)
+	wr.asked.Store(true)
+	defer wr.asked.Store(false)
+	for loop := wr.loop.Load(); loop.Await(ctx, 2) == nil; { // the first one may have begun before the call
+		if children, _, err := loop.Session().Children(ctx, parent); err == nil {
+			has := make(writes, len(children))
+			for _, name := range children {
+				has[name] = true
 			}
-			cancel()
-			if session := opened.Load(); session != nil {
-				go session.Leave() // it waits for this function
-			}
-			return nil, errors.New("the connection is lost")
-		},
-	})
-	opened.Store(wr.session)
-	return err
-}
-
-func (wr *writer) leave() {
-	wr.mu.Lock()
-	defer wr.mu.Unlock()
-	if wr.session != nil {
-		wr.session.Leave()
+			return has
+		}
 	}
+	return nil
 }
