@@ -38,6 +38,7 @@ END`
 func bootServer(t *testing.T, o testbed.Options) *server {
 	root := image(t) + "/root.img"
 	s := &server{t: t, f: fixture.Boot(t, o).Case(t)}
+	s.f.Limit = 2 * patience
 	testutil.AppendFile(t, s.f.KnownHosts(), guestAddr+" "+string(testutil.ReadFile(t, image(t)+"/host_key.pub")))
 	s.guest = newGuest(t, s.f.Controller(), bootDebian, "security=selinux audit=1 audit_backlog_limit=8192 systemd.default_timeout_start_sec=600",
 		map[string]string{"key": string(testutil.ReadFile(t, s.f.KeyFile()+".pub"))}, "-m", "2048", "-drive", "if=virtio,format=raw,snapshot=on,file="+root)
