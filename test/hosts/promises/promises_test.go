@@ -1,0 +1,58 @@
+// Package promises has operations at the places where features meet. A case only says what the operator does. All checks
+// are those of test/internal/fixture.
+package promises
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
+)
+
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
+
+// installed returns an ensemble with the inventory of zkctl init, and the addresses of its hosts.
+func installed(t *testing.T, hosts int) (*fixture.Fixture, []string) {
+	t.Helper()
+	f := fixture.Boot(t, testbed.Options{Hosts: hosts, NoSync: true}).Case(t)
+	var addresses []string
+	for _, h := range f.Servers {
+		addresses = append(addresses, h.Addr.String())
+	}
+	f.Expect(t, 0, "zkctl init "+strings.Join(addresses, " ")+" >hosts.yaml")
+	f.Expect(t, 0, "zkctl install -i hosts.yaml --yes")
+	return f, addresses
+}
+
+// The applications go on writing while each host is patched.
+func TestPatchBesideBusyApplications(t *testing.T) {
+	sample.Case(t, true)
+	f, addresses := installed(t, 3)
+	f.OK(t, "znode", "create", "/busy", "-i", "hosts.yaml")
+	f.OK(t, "restart", "-i", "hosts.yaml", "--yes", "--run",
+		fmt.Sprintf("seq 700 | sed 's|^|set /busy |' | /usr/local/bin/zkctl shell --servers %s >/dev/null", strings.Join(addresses, ",")))
+}
+
+func TestRemoveFourthVoter(t *testing.T) {
+	sample.Case(t, true)
+	f, _ := installed(t, 4)
+	f.OK(t, "leader", "move", "zk3", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
+}
+
+// Since 3.5, Apache ZooKeeper answers only srvr unless its configuration says otherwise.
+func TestMigrateDefaultWhitelist(t *testing.T) {
+	sample.Case(t, true)
+	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1})
+	harness.Exec(t, b.Servers[0], "sed -i /whitelist/d $1 && systemctl restart zookeeper", b.Site.Config)
+	b.WaitServing(t)
+	b.Expect(t, 0, "zkctl adopt h1 >hosts.yaml")
+	b.OK(t, "migrate", "-i", "hosts.yaml", "--yes")
+}
