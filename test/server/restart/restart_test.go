@@ -348,21 +348,49 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// The last release neither takes connections over, nor passes them on.
+// startProgram starts three servers with a program.
+func startProgram(t *testing.T, program string) *ensemble.Ensemble {
+	t.Helper()
+	return ensemble.Start(t, ensemble.Options{Servers: 3, Config: ensemble.Steady(nil), Launch: func(int) ensemble.Launcher {
+		return func(config string) *exec.Cmd {
+			return exec.Command(program, "server", "start-foreground", "--config", config)
+		}
+	}})
+}
+
+// A release before 0.5.0 neither takes connections over, nor passes them on.
+func TestOlderRelease(t *testing.T) {
+	t.Parallel()
+	old := ensemble.Released(t, "0a0c0bc3")
+	if err := restartWith(t, start(t, 1, nil), old); err == nil || !strings.Contains(err.Error(), "cannot take over") {
+		t.Errorf("to the release: %v", err)
+	}
+	if err := startProgram(t, old).RestartInPlace(1); err == nil || !strings.Contains(err.Error(), "the server runs an older zkctl") {
+		t.Errorf("from the release: %v", err)
+	}
+}
+
+// The last release passes a connection on to this program, and takes it back.
 func TestLastRelease(t *testing.T) {
 	t.Parallel()
 	releases := ensemble.Releases()
-	old := ensemble.Released(t, releases[len(releases)-1])
-	e := start(t, 1, nil)
-	if err := restartWith(t, e, old); err == nil || !strings.Contains(err.Error(), "cannot take over") {
-		t.Errorf("to the release: %v", err)
-	}
-	e = ensemble.Start(t, ensemble.Options{Servers: 3, Launch: func(int) ensemble.Launcher {
-		return func(config string) *exec.Cmd {
-			return exec.Command(old, "server", "start-foreground", "--config", config)
+	last := ensemble.Released(t, releases[len(releases)-1])
+	e := startProgram(t, last)
+	u := connect(t, e.Addr(1), client.Config{})
+	for i, program := range []string{ensemble.Binary(t), last} {
+		testutil.Must(t, restartWith(t, e, program))
+		ensemble.Eventually(t, "the restart with "+program, func() bool {
+			all, _ := events.Read(filepath.Join(e.Dir(1), "zkdata"))
+			return len(slices.DeleteFunc(all, func(ev events.Event) bool { return ev.Kind != events.Kept || ev.Code != "restart" })) > i
+		})
+		pid, _ := daemon.Running(filepath.Join(e.Dir(1), "zkdata", daemon.PIDFileName))
+		runs, errRuns := os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
+		want, errWant := os.Stat(program)
+		if testutil.Must(t, errors.Join(errRuns, errWant)); !os.SameFile(runs, want) {
+			t.Fatalf("the server does not run %s", program)
 		}
-	}})
-	if err := e.RestartInPlace(1); err == nil || !strings.Contains(err.Error(), "the server runs an older zkctl") {
-		t.Errorf("from the release: %v", err)
+		if !u.kept(t) {
+			t.Fatalf("the restart with %s has closed the connection", program)
+		}
 	}
 }
