@@ -426,7 +426,7 @@ func fileFaults() []fault {
 			cause: []string{`/var/log/zkctl`, gone},
 		},
 		{
-			name: "data-deleted", report: "4paradigm/OpenMLDB/issues/2121", always: true,
+			name: "data-deleted", report: "4paradigm/OpenMLDB/issues/2121",
 			what:  "a cleaner removes version-2 while the server runs",
 			apply: sh(`await rm -rf $data/version-2 $txns/version-2`),
 			cause: []string{`version-2|/var/lib/zkctl/zkdata`, gone},

@@ -47,7 +47,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 		{code: doctor.ConfigInvalid, name: "while it runs", severity: doctor.Warning, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `sed -i 's/^initLimit=20/initLimit=2O/' "$1" && grep 2O "$1"`, s.config)
 		}},
-		{code: doctor.DataCorrupt, always: true, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.DataCorrupt, apache: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `truncate -s -100 "$1"/version-2/snapshot.*`, s.data) // as after a power failure
 			s.systemctl(t, "kill", "-s", "KILL")
 		}},
@@ -104,7 +104,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
 // ensembleFaults returns the faults that separate servers from the ensemble.
 func ensembleFaults() []fault {
 	return []fault{
-		{code: doctor.NoQuorum, always: true, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.NoQuorum, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			for _, h := range []*testbed.Host{s.h, s.leader} {
 				s.h = h
 				s.systemctl(t, "stop")
@@ -127,7 +127,7 @@ func ensembleFaults() []fault {
 				s.expect(doctor.CutOff, doctor.Error, s.h) // it waits for the fourth server
 			}
 		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
-		{code: doctor.Code(condition.FilesGone), always: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.Code(condition.FilesGone), cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `until rm -rf "$1" "$2"; do :; done`, s.data, s.txns)
 		}},
 		{code: doctor.Code(condition.FilesGone), name: "the open log", cause: func(t *testing.T, s *scene) {
