@@ -257,7 +257,7 @@ func (s *scene) over(t *testing.T, command string) bool {
 	return false
 }
 
-var changes = regexp.MustCompile(`(?m) (\d+) changes?(;|$)`)
+var changes = regexp.MustCompile(`(?m)(?:^| )(\d+) changes?(;|$)`)
 
 // interrupt starts a command and lets a fault hit it halfway: between the first
 // and the last change of its plan, or, without a plan, soon after it has
