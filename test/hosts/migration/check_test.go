@@ -21,11 +21,12 @@ func TestCheckBeforeTheStop(t *testing.T) {
 	}
 }
 
-// changedPassword changes the JAAS file under a running server, which keeps the password that its clients use.
-const changedPassword = `sed -i s/` + apachebed.SASLPassword + `/other/ /etc/zookeeper/conf/jaas.conf`
-
+// The JAAS file changes under a running server, which keeps the password that the operator uses. No other client has that login.
 func TestOwnLoginIsRefused(t *testing.T) {
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Servers: 1}, changedPassword)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Servers: 1},
+		`sed -i '/ required$/a user_operator="first"' /etc/zookeeper/conf/jaas.conf; systemctl restart zookeeper`)
+	j.Env = []string{"ZKCTL_AUTH=sasl:operator:first"}
+	j.everywhere("sed -i s/first/other/ /etc/zookeeper/conf/jaas.conf")
 	j.sh("zkctl adopt h1 >hosts.yaml")
 	j.expect(1, "migrate --yes", "has refused a client", "SASL", "--accept refused-clients")
 	j.runsOn(j.Servers, oldServer)
