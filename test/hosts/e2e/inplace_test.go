@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tuning"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -89,5 +90,10 @@ func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 
 	execIn(t, h, fmt.Sprintf(`echo Environment=%s=load >>%s/mark.conf && systemctl daemon-reload && systemctl restart %s`, tuning.KillVariable, dir, unit))
 	w.Healthy(t, inv)
-	says(t, w.OK(t, restart...).All(), "it is stopped and started", "has ended")
+	cmd := w.Command(t, fixture.Line(restart...)).Start(t)
+	w.CountFault()
+	r := cmd.Wait(t)
+	if says(t, r.All(), "it is stopped and started", "has ended"); r.Code != 0 {
+		t.Errorf("exit status %d", r.Code)
+	}
 }

@@ -27,7 +27,7 @@ func (w *world) terminal(t *testing.T, args ...string) *terminal {
 	master, slave, err := pty.Open()
 	must(t, err)
 	defer slave.Close()
-	s := &terminal{cmd: w.Command(t, fixture.Line(args...)), master: master, ended: make(chan struct{})}
+	s := &terminal{cmd: w.Command(t, fixture.Line(args...), "-tt"), master: master, ended: make(chan struct{})}
 	s.cmd.Stdin, s.cmd.Stdout, s.cmd.Stderr = slave, slave, slave
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
 	s.cmd.Start(t)

@@ -47,6 +47,21 @@ func TestRemoveFourthVoter(t *testing.T) {
 	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
 }
 
+// The priority makes the new server the next leader.
+func TestReplaceOntoAnotherAddress(t *testing.T) {
+	sample.Omit(t)
+	f := fixture.Boot(t, testbed.Options{Hosts: 4, NoSync: true}).Case(t)
+	f.Write(t, "hosts.yaml", `ssh: {user: root}
+hosts:
+  - {name: zk1, address: 10.77.0.11}
+  - {name: zk2, address: 10.77.0.12}
+  - {name: zk3, address: 10.77.0.13, leaderPriority: 10}
+`)
+	f.OK(t, "install", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "leader", "move", "zk1", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "replace", "zk3", "--address", "10.77.0.14", "-i", "hosts.yaml", "--yes")
+}
+
 // Since 3.5, Apache ZooKeeper answers only srvr unless its configuration says otherwise.
 func TestMigrateDefaultWhitelist(t *testing.T) {
 	sample.Case(t, true)
