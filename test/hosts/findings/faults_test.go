@@ -156,7 +156,7 @@ printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '
 			for _, o := range s.Others(s.h) {
 				s.expect(doctor.Code(condition.DuplicateServer), doctor.Warning, o)
 			}
-		}, stays: "the second server is not in the inventory", until: func(t *testing.T, s *scene) {
+		}, decision: true, stays: "the second server is not in the inventory", until: func(t *testing.T, s *scene) {
 			s.Expect(t, 0, "zkctl server stop --config second/zoo.cfg && rm -r second")
 		}},
 		{code: doctor.Code(condition.WaitsForVoters), cause: func(t *testing.T, s *scene) {

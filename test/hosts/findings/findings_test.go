@@ -36,8 +36,9 @@ type fault struct {
 	whole    bool            // the finding concerns the whole ensemble
 
 	// stays says why the commands cannot end the finding. until does what ends it, or puts back what the cause needed.
-	stays string
-	until func(*testing.T, *scene)
+	stays    string
+	decision bool // the advice ends with a choice of the operator, so doctor must offer no command
+	until    func(*testing.T, *scene)
 }
 
 func (f fault) title() string { return strings.TrimSpace(string(f.code) + " " + f.name) }
@@ -86,7 +87,7 @@ func (w *world) play(t *testing.T, f fault) {
 	t.Logf("caused in %v, found after %v", caused.Sub(began).Round(100*time.Millisecond), time.Since(caused).Round(100*time.Millisecond))
 	for _, found := range findings {
 		t.Log(found)
-		if found.What == "" || found.Why == "" || found.Page == "" || len(found.Commands) == 0 {
+		if found.What == "" || found.Why == "" || found.Page == "" || found.Advice == "" || (len(found.Commands) == 0) != f.decision {
 			t.Errorf("the finding says too little: %+v", found)
 		}
 	}
