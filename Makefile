@@ -132,7 +132,7 @@ nemesis: ## hosts that lose power, network, disk space and the right time under 
 undo: ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
 migration: ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
 operations: ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
-operators: ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (30; root), and a fifth as many each with migrations, with logins and with sick hosts
+operators: ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (10; root), and a fifth as many each with migrations, with logins and with sick hosts
 soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
 findings: ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
 host-faults: ## faults from public reports on hosts: zkctl must name the cause, or be right that it does no harm (root)

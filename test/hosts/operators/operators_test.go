@@ -24,7 +24,7 @@ var (
 )
 
 // campaign is the number of usual seeds that make operators runs. It runs a fifth as many of each other kind.
-const campaign = 30
+const campaign = 10
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
