@@ -17,8 +17,10 @@ const (
 
 	// CaseAttr is the attribute of a test that can run without its siblings. Its value is one of the kinds below.
 	CaseAttr = "case"
+)
 
-	// These are the kinds of cases.
+// These are the kinds of cases.
+const (
 	KindAlways  = "always"  // runs in the integration tier
 	KindSampled = "sampled" // runs in the samples of some commits
 	KindLong    = "long"    // runs only with all cases

@@ -122,7 +122,7 @@ func stall(t *testing.T, address string) (finish func() error) {
 		return err == nil // an election may have closed it
 	})
 	return func() error {
-		defer s.conn.Close()
+		defer func() { _ = s.conn.Close() }()
 		_, err := s.conn.Write(rest)
 		if err = cmp.Or(err, s.expect(reads[1:])); err != nil {
 			return err
