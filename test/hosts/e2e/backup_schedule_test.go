@@ -19,7 +19,7 @@ const (
 )
 
 // scheduledBackups waits until the timer or cron has made backups while one host has no power, and restores a copy on
-// hosts that have lost everything. Without -both, each flavour has only one of the parts that do not depend on it.
+// hosts that have lost everything.
 func scheduledBackups(t *testing.T, w *world) {
 	plain := w.installed(t)
 	k, pids := w.keep(t, w.Servers), w.pids(t)

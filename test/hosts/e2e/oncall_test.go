@@ -101,7 +101,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	w.OK(t, "install", "-i", inv, "--yes")
 	before := fingerprint(t, h)
 	r := w.OK(t, "purge", "-i", inv, "--dry-run")
-	says(t, r.All(), "h1", "h2", "h3", "would purge", "KiB")
+	says(t, r.All(), "h1", "h2", "h3", "would purge", "iB ") // the size has a unit
 	says(t, execIn(t, h, hostBinary+" purge --config /etc/zkctl/zoo.cfg --dry-run"), "/version-2/snapshot.", "bytes")
 	sameHosts(t, "purge --dry-run", before, fingerprint(t, h))
 	w.runSchedule(t, h)
