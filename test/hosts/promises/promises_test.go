@@ -31,13 +31,14 @@ func installed(t *testing.T, hosts int) (*fixture.Fixture, []string) {
 	return f, addresses
 }
 
-// The applications go on writing while each host is patched.
+// The applications go on writing while each host is patched. A patch takes longer than the time for which a new leader keeps
+// all transactions in memory, so the former leader gets a snapshot too.
 func TestPatchBesideBusyApplications(t *testing.T) {
 	sample.Case(t, true)
 	f, addresses := installed(t, 3)
 	f.OK(t, "znode", "create", "/busy", "-i", "hosts.yaml")
 	f.OK(t, "restart", "-i", "hosts.yaml", "--yes", "--run",
-		fmt.Sprintf("seq 700 | sed 's|^|set /busy |' | /usr/local/bin/zkctl shell --servers %s >/dev/null", strings.Join(addresses, ",")))
+		fmt.Sprintf("sleep 5; seq 700 | sed 's|^|set /busy |' | /usr/local/bin/zkctl shell --servers %s >/dev/null", strings.Join(addresses, ",")))
 }
 
 func TestRemoveFourthVoter(t *testing.T) {
