@@ -15,6 +15,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A weakLink leads to an SSH server, and fails after a number of the server's packets.
@@ -54,6 +55,7 @@ var (
 
 // The link is lost, or the user interrupts the command, at many points of each command.
 func TestErrorsNameTheStep(t *testing.T) {
+	sample.Omit(t)
 	testutil.Repeating(t)
 	r := noTerminal{t, t.TempDir()}
 	exe, inv, bundle := realZkctl(t), filepath.Join(r.home, "hosts.yaml"), filepath.Join(r.home, "bundle.tar.gz")

@@ -92,7 +92,7 @@ func hostSuites() []suite {
 	return []suite{
 		{name: "smoke", tier: all, load: heavy, time: 30 * second, about: product(), always: true,
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^install$"},
-		{name: "e2e", tier: integration, load: heavy, time: 45 * minute, fixed: 7 * minute,
+		{name: "e2e", tier: integration, load: heavy, time: 45 * minute, fixed: 4 * minute,
 			about: append(slices.Clone(installer), "cmd/zkctl/internal/cmd/data"), packages: []string{"test/hosts/e2e"}},
 		{name: "operations", tier: integration, load: heavy, time: 45 * minute, fixed: 2 * minute, about: installer,
 			packages: []string{"test/hosts/operations"}, flags: []string{"-operations.init=${INIT}"}, variables: []string{"INIT=plain"}},
@@ -105,7 +105,7 @@ func hostSuites() []suite {
 			flags: []string{"-operators.seeds=${SEEDS}", "-operators.adopted=${SEEDS/5}", "-operators.secured=${SEEDS/5}", "-operators.bad=${SEEDS/5}"}},
 		{name: "host-faults", tier: integration, load: heavy, time: 15 * minute, fixed: 90 * second, about: installer,
 			packages: []string{"test/hosts/faults"}},
-		{name: "promises", tier: integration, load: heavy, time: 6 * minute, fixed: 2 * minute, about: installer,
+		{name: "promises", tier: integration, load: heavy, time: 8 * minute, fixed: 4 * minute, about: installer,
 			packages: []string{"test/hosts/promises/...", "test/internal/..."}},
 		{name: "vm", tier: all, load: heavy, time: 35 * minute, about: append(slices.Clone(installer), "pkg/server/storage", "pkg/server/session"),
 			packages: []string{"test/hosts/vm"}, before: "bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs",

@@ -16,6 +16,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // inventory has every kind of secret that an inventory can have or name.
@@ -106,6 +107,7 @@ func ensembleRows() []row {
 }
 
 func TestInstalledEnsemble(t *testing.T) {
+	sample.Omit(t)
 	t.Parallel()
 	w := newWorld(t)
 	ports := freeport.Many(t, 16)

@@ -11,9 +11,8 @@ import (
 func sampled(t *testing.T) {
 	t.Helper()
 	always := []string{
-		"TestPlain/install", "TestPlain/status", "TestPlain/kill_the_leader", "TestPlain/backup", "TestPlain/undo", "TestPlain/documentation",
-		"TestSystemd/install", "TestSystemd/install_again", "TestSystemd/rolling_change", "TestSystemd/uninstall",
-		"TestLostHosts/one_of_three", "TestLocalDemo", "TestInventoryFaults", "TestInventorySources", "TestInitSecure",
+		"TestPlain/install", "TestPlain/status", "TestPlain/undo", "TestPlain/documentation", "TestSystemd/install",
+		"TestLocalDemo", "TestInventoryFaults", "TestInventorySources",
 	}
 	long := []string{
 		"TestMaintenance/systemd/interrupted", "TestMaintenance/plain/interrupted", "TestNetworks/ufw", "TestSSHAlone",

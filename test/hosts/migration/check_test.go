@@ -23,6 +23,7 @@ func TestCheckBeforeTheStop(t *testing.T) {
 
 // The JAAS file changes under a running server, which keeps the password that the operator uses. No other client has that login.
 func TestOwnLoginIsRefused(t *testing.T) {
+	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true, Servers: 1},
 		`sed -i '/ required$/a user_operator="first"' /etc/zookeeper/conf/jaas.conf; systemctl restart zookeeper`)
 	j.Env = []string{"ZKCTL_AUTH=sasl:operator:first"}
@@ -40,7 +41,7 @@ exec /usr/bin/systemctl "$@"
 END`
 
 func TestRefusedClientTakesAllServersBack(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, refusedLater)
 	verify := j.write()
 	j.adopt()

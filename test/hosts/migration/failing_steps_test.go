@@ -22,7 +22,7 @@ END`
 
 // The checks of Apache's unit and of the tree end a migration, and leave Apache's servers running.
 func TestFailedChecksKeepApache(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian}, ":")
 	j.adopt()
 	for _, tc := range []struct{ fault, says string }{{stillBound, "systemd would stop ssh.service"}, {unreadableTree, "compare the tree of"}} {

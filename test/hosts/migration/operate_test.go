@@ -12,7 +12,7 @@ import (
 
 // TestOperate runs the commands for an adopted ensemble on Debian's package, under load.
 func TestOperate(t *testing.T) {
-	sample.Omit(t)
+	sample.Long(t)
 	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian})
 	h1 := b.Servers[0]
 	expect := func(status int, command string, texts ...string) string {

@@ -12,7 +12,7 @@ import (
 func TestReleases(t *testing.T) {
 	for _, release := range ensemble.ApacheReleases() {
 		t.Run(release, func(t *testing.T) {
-			sample.Omit(t)
+			sample.Long(t)
 			j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Release: release}, ":")
 			j.adopt()
 			j.Expect(t, 0, "cat "+inventory, release)

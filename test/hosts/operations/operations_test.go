@@ -46,7 +46,11 @@ func TestOperations(t *testing.T) {
 			t.Parallel()
 			for _, f := range op.faults() {
 				t.Run(f.name, func(t *testing.T) {
-					sample.Case(t, f.name == op.usual)
+					if op.engine != "" || op.secures { // three JVMs, or three rolls
+						sample.Long(t)
+					} else {
+						sample.Case(t, f.name == op.usual)
+					}
 					play(t, op, f)
 				})
 			}

@@ -20,9 +20,9 @@ import (
 func TestFirstVersion(t *testing.T) {
 	testutil.Long(t, "boots hosts")
 	t.Parallel()
-	for i, commit := range ensemble.Releases() {
+	for _, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
-			sample.Case(t, i == len(ensemble.Releases())-1) // test/released has the files of all
+			sample.Long(t) // for each commit, test/released reads the files of all releases, and test/server/restart runs the last one
 			t.Parallel()
 			upgradeFrom(t, commit)
 		})

@@ -10,7 +10,7 @@
 // The commands run through test/internal/fixture, which also checks its promises for each operation. At the end all
 // faults are repaired, and both ensembles must serve again.
 //
-// The integration tier runs no seed by itself. Without flags there are four sampled cases: one seed of each kind, which
+// The integration tier runs no seed by itself. Without flags there are four long cases: one seed of each kind, which
 // follows from the commit and is among those of make operators. Seeds that flags ask for always run. Many of them, or one
 // with all output:
 //

@@ -39,7 +39,11 @@ func TestOperators(t *testing.T) {
 		running.Go(func() {
 			defer func() { <-slots }()
 			t.Run(name, func(t *testing.T) {
-				sample.Case(t, always)
+				if always {
+					sample.Case(t, true)
+				} else {
+					sample.Long(t) // a seed takes about 150 s of CPU time
+				}
 				play(t, seed, tools, total)
 			})
 		})

@@ -9,11 +9,13 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // zkctl backup reads the files of a running Apache server, while clients write. Both Apache's server and zkctl start with
 // the restored backup.
 func TestBackupOfApache(t *testing.T) {
+	sample.Omit(t)
 	k := newKinds(t, []kind{apache}, ours)
 	e := k.start(t)
 	ws := startWriters(t, e)

@@ -113,6 +113,7 @@ func leadByEach(t *testing.T, k *kinds, e *ensemble.Ensemble) {
 // Servers of both kinds authenticate to each other, with either kind as the
 // leader.
 func TestQuorumSASL(t *testing.T) {
+	sample.Omit(t)
 	keys := saslKeys()
 	keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
 	k, e := secured(t, keys, apache, ours, apache)
@@ -226,6 +227,7 @@ func serial(t *testing.T, ring *keyring, address string) string {
 // Servers of both kinds connect to each other with TLS, and SASL inside it,
 // with either kind as the leader.
 func TestQuorumTLS(t *testing.T) {
+	sample.Omit(t)
 	ring := newKeyring(t)
 	keys := peerKeys(ring, ".p12")
 	maps.Copy(keys, saslKeys())

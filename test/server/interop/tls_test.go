@@ -138,6 +138,7 @@ func bothServers(t *testing.T, want string, play func(t *testing.T, java bool) s
 
 // Apache's client connects to servers with each type of store.
 func TestJavaClientTLS(t *testing.T) {
+	sample.Omit(t)
 	k, p := newKeyring(t), javaClient(t, "TlsClient")
 	keys, trust := k.jks("server"), k.jks("ca")
 	want := "good -> /good 400000\ngoodPEM -> /goodPEM 400000\nnoCertificate -> refused\nexpired -> refused\nstranger -> refused\notherAuthority -> refused\n"
