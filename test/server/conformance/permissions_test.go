@@ -146,5 +146,11 @@ func playEach(t *testing.T, address, root string, cases []*script) []string {
 			t.Fatalf("%v\n%s", err, texts[i])
 		}
 	}
+	// Otherwise the session expires while the next server is asked, and shifts the zxids of one case.
+	p.control.queue("close", request{op: proto.OpCloseSession})
+	p.control.flush()
+	if _, ok := p.control.answered(p.control.next(replyPatience)); !ok {
+		t.Fatal("the server did not close the control session")
+	}
 	return texts
 }
