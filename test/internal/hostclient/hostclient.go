@@ -4,6 +4,7 @@ package hostclient
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -68,4 +70,40 @@ func Children(t *testing.T, conn *zk.Conn, root string) map[string]bool {
 		return err
 	})
 	return have
+}
+
+// Srvr returns the answer of a server to srvr. It is empty, with an error, if the server does not serve or not answer in time.
+func Srvr(ctx context.Context, from *testbed.Controller, address string, limit time.Duration) (fourletter.SrvrAnswer, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	text, err := fourletter.Client{Via: via{from}}.Ask(ctx, address, fourletter.Srvr)
+	if err != nil {
+		return fourletter.SrvrAnswer{}, err
+	}
+	return fourletter.ParseSrvr(text)
+}
+
+// Leader returns the index of the one server that leads, and its epoch. It is an error if one of the servers does not serve.
+func Leader(ctx context.Context, from *testbed.Controller, addresses []string, limit time.Duration) (leader int, epoch uint32, err error) {
+	leaders := 0
+	for i, address := range addresses {
+		switch answer, err := Srvr(ctx, from, address, limit); {
+		case err != nil:
+			return 0, 0, err
+		case answer.Mode == "leader", answer.Mode == "standalone":
+			leader, epoch, leaders = i, answer.Zxid.Epoch(), leaders+1
+		case answer.Mode != "follower" && answer.Mode != "observer":
+			return 0, 0, fmt.Errorf("%s has the mode %q", address, answer.Mode)
+		}
+	}
+	if leaders != 1 {
+		return 0, 0, fmt.Errorf("there are %d leaders", leaders)
+	}
+	return leader, epoch, nil
+}
+
+type via struct{ from *testbed.Controller }
+
+func (v via) Dial(ctx context.Context, address string) (net.Conn, error) {
+	return v.from.Dial(ctx, "tcp", address)
 }

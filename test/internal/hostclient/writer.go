@@ -185,13 +185,17 @@ func (w *Writer) Halt() {
 
 // Close ends the writes and the session.
 func (w *Writer) Close() {
-	if w.Halt(); w.session == nil {
-		return
-	}
-	if w.session.Session().State == client.Connected {
+	if w.Halt(); w.session != nil && w.session.Session().State == client.Connected {
 		_ = w.session.Close() // otherwise the session expires
 	}
-	w.session.Leave()
+	w.Leave()
+}
+
+// Leave ends the writes without a word to the server, which may be gone. The session is left to expire.
+func (w *Writer) Leave() {
+	if w.Halt(); w.session != nil {
+		w.session.Leave()
+	}
 }
 
 // Session returns the present session, or nil before the first one.
