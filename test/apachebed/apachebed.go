@@ -11,18 +11,18 @@ package apachebed
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"io"
-	"path"
+	"errors"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -129,10 +129,65 @@ func start(t *testing.T, f *fixture.Fixture, o Options) *Bed {
 	return b
 }
 
-// IsServer reports whether the content of /proc/PID/cmdline is that of a server of Apache ZooKeeper.
-func IsServer(cmdline []byte) bool {
-	words := strings.Split(string(cmdline), "\x00")
-	return path.Base(words[0]) == "java" && slices.Contains(words, "org.apache.zookeeper.server.quorum.QuorumPeerMain")
+// These are the values of engine in an inventory.
+const (
+	Apache = "apache"
+	Own    = "zkctl"
+)
+
+// A Process is a server on a host.
+type Process struct {
+	Engine, PID string
+	Args        []string
+}
+
+// Running returns the servers of both engines on a host, or none if it is off.
+func Running(h *testbed.Host) (found []Process) {
+	root, err := h.Root()
+	if err != nil {
+		return nil
+	}
+	files, _ := filepath.Glob(root + "/proc/[0-9]*/cmdline") // the pattern is well-formed
+	for _, file := range files {
+		text, _ := os.ReadFile(file) // the process may be gone
+		pid, args := filepath.Base(filepath.Dir(file)), strings.Split(string(text), "\x00")
+		if filepath.Base(args[0]) == "java" && slices.Contains(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain") {
+			found = append(found, Process{Apache, pid, args})
+		} else if slices.Contains(args, "start-foreground") {
+			found = append(found, Process{Own, pid, args})
+		}
+	}
+	return found
+}
+
+// Load starts a writer that may lose its session in a reboot. It returns the function that ends it, and asks each server for its writes.
+func (b *Bed) Load(t *testing.T) (w *hostclient.Writer, verify func()) {
+	w = b.StartWriter(t)
+	return w, func() {
+		t.Helper()
+		w.Progress(t)
+		w.Halt()
+		b.WantWrites(t, w, w.Acked(), b.Servers)
+	}
+}
+
+// RefusesAnonymous checks that no server accepts a write without a login.
+func (b *Bed) RefusesAnonymous(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), fixture.Patience)
+	defer cancel()
+	for _, h := range b.Servers {
+		cfg := b.ClientConfig(h)
+		cfg.SASL = nil
+		c, err := client.Open(ctx, cfg)
+		if err == nil {
+			_, err = c.Create(ctx, "/anonymous", nil)
+			c.Leave()
+		}
+		if !errors.Is(err, client.ErrLoginRequired) {
+			t.Errorf("a write to %s without a login: %v", h.Name, err)
+		}
+	}
 }
 
 // Reboot reboots the hosts of all servers at once, and waits until they serve again.
@@ -142,44 +197,13 @@ func (b *Bed) Reboot(t *testing.T) {
 	b.WaitServing(t)
 }
 
-// Srvr returns the answer of a host's server to srvr. The server may be Apache's or zkctl's.
-func (b *Bed) Srvr(ctx context.Context, h *testbed.Host) (fourletter.SrvrAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	conn, err := b.Controller().Dial(ctx, "tcp", h.Name+":2181")
-	if err != nil {
-		return fourletter.SrvrAnswer{}, err
-	}
-	defer func() { _ = conn.Close() }()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if _, err := io.WriteString(conn, "srvr"); err != nil {
-		return fourletter.SrvrAnswer{}, err
-	}
-	text, _ := io.ReadAll(conn) // the server may reset the connection after its answer
-	return fourletter.ParseSrvr(text)
-}
-
 // WaitServing waits until all servers serve, and returns the host of the leader or of the standalone server.
 func (b *Bed) WaitServing(t *testing.T) *testbed.Host {
 	t.Helper()
-	var leaders []*testbed.Host
-	fixture.Eventually(t, "all servers serve", func() error {
-		leaders = nil
-		for _, h := range b.Servers {
-			answer, err := b.Srvr(t.Context(), h)
-			switch {
-			case err != nil:
-				return fmt.Errorf("%s: %w", h.Name, err)
-			case answer.Mode == "leader", answer.Mode == "standalone":
-				leaders = append(leaders, h)
-			case answer.Mode != "follower" && answer.Mode != "observer":
-				return fmt.Errorf("%s has the mode %q", h.Name, answer.Mode)
-			}
-		}
-		if len(leaders) != 1 {
-			return fmt.Errorf("there are %d leaders", len(leaders))
-		}
-		return nil
+	leader := 0
+	fixture.Eventually(t, "all servers serve", func() (err error) {
+		leader, _, err = hostclient.Leader(t.Context(), b.Controller(), hostclient.Addresses(b.Servers), 5*time.Second)
+		return err
 	})
-	return leaders[0]
+	return b.Servers[leader]
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -32,12 +33,10 @@ func TestLayouts(t *testing.T) {
 			sample.Omit(t)
 			b := Start(t, c.Options)
 			h := b.Servers[0]
-			writer := b.StartWriter(t)
+			writer, verify := b.Load(t)
 			b.Reboot(t)
-			writer.Progress(t)
-			writer.Halt()
-			b.WantWrites(t, writer, writer.Acked(), b.Servers)
-			if answer, err := b.Srvr(t.Context(), h); err != nil || !strings.HasPrefix(answer.Version, c.version) {
+			verify()
+			if answer, err := hostclient.Srvr(t.Context(), b.Controller(), h.Name+":2181", time.Minute); err != nil || !strings.HasPrefix(answer.Version, c.version) {
 				t.Errorf("the version is %q, want %s: %v", answer.Version, c.version, err)
 			}
 			account := harness.Exec(t, h, "ps -C java -o user:20=,group:20= | tr -s ' '")
@@ -48,7 +47,7 @@ func TestLayouts(t *testing.T) {
 				harness.Exec(t, h, "test -s "+b.Site.Log)
 			}
 			if b.SASL != nil {
-				refusesAnonymous(t, b)
+				b.RefusesAnonymous(t)
 			}
 			noticesLoss(t, b.Session(t), writer)
 			switch {
@@ -58,20 +57,6 @@ func TestLayouts(t *testing.T) {
 				purge(t, h)
 			}
 		})
-	}
-}
-
-func refusesAnonymous(t *testing.T, b *Bed) {
-	t.Helper()
-	cfg := b.ClientConfig()
-	cfg.SASL = nil
-	c, err := client.Open(t.Context(), cfg)
-	if err == nil {
-		defer c.Leave()
-		_, err = c.Create(t.Context(), "/anonymous", nil)
-	}
-	if !errors.Is(err, client.ErrLoginRequired) {
-		t.Errorf("a write without a login: %v", err)
 	}
 }
 

@@ -170,7 +170,6 @@ func (b *Bed) startKerberos(t *testing.T) {
 // has no route to the controller. So the file names a relay on loopback.
 func (b *Bed) relayKDC(t *testing.T) string {
 	t.Helper()
-	listener := testutil.Listen(t)
 	relay := func(from net.Conn) {
 		defer func() { _ = from.Close() }()
 		to, err := b.Controller().Dial(t.Context(), "tcp", b.KDC.Address)
@@ -180,16 +179,8 @@ func (b *Bed) relayKDC(t *testing.T) string {
 		go func() { _, _ = io.Copy(to, from); _ = to.Close() }()
 		_, _ = io.Copy(from, to)
 	}
-	go func() {
-		for {
-			conn, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go relay(conn)
-		}
-	}()
+	address := testutil.Serve(t, func(conn net.Conn) { go relay(conn) })
 	text := testutil.ReadFile(t, b.KDC.Config)
-	text = bytes.ReplaceAll(text, []byte(b.KDC.Address), []byte(listener.Addr().String()))
+	text = bytes.ReplaceAll(text, []byte(b.KDC.Address), []byte(address))
 	return testutil.TempFile(t, "krb5.conf", string(text))
 }

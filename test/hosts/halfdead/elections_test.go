@@ -2,9 +2,7 @@ package halfdead
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -20,7 +19,6 @@ import (
 
 // TestUnreachableWinner: server 3 has the best vote after a restart of all servers, but nobody can connect to its quorum port.
 func TestUnreachableWinner(t *testing.T) {
-	testbed.Need(t)
 	t.Parallel()
 	for name, block := range map[string]func(t *testing.T, e *Ensemble, verb string){
 		"drop": func(t *testing.T, e *Ensemble, verb string) { rule(t, e, 3, verb+" ipproto tcp sport 2888 blackhole") },
@@ -34,10 +32,7 @@ func TestUnreachableWinner(t *testing.T) {
 			if verb == "del" {
 				slices.Reverse(names)
 			}
-			path := e.servers[3].path("zoo.cfg")
-			text, err := os.ReadFile(path)
-			must(t, err)
-			must(t, os.WriteFile(path, []byte(strings.Replace(string(text), names[0], names[1], 1)), 0o600))
+			testutil.EditFile(t, e.servers[3].path("zoo.cfg"), func(text string) string { return strings.Replace(text, names[0], names[1], 1) })
 			if verb == "del" {
 				e.servers[3].kill()
 				must(t, e.run(3))
@@ -54,17 +49,13 @@ func TestUnreachableWinner(t *testing.T) {
 			block(t, e, "add")
 			must(t, e.run(3))
 			must(t, e.run(1)) // with this one alone, server 3 takes part in each election
-			began := time.Now()
-			must(t, await(ctx, "a new leader", func() bool { return serveAfter(ctx, e, term{epoch: 1}, []int{1, 3}) }))
-			t.Logf("they serve after %v", time.Since(began))
+			serveAfter(t, e, term{epoch: 1}, []int{1, 3})
 			must(t, e.run(2))
 
 			address := e.net.Node(3).Addr.String() + ":2888"
 			reported := func() bool { return reportsPortOf(t, e, 3) }
 			must(t, await(ctx, "status to name "+address, reported))
-			if log, err := os.ReadFile(e.servers[1].path("server.log")); !strings.Contains(string(log), "quorum port of server 3 at "+address) {
-				t.Errorf("the log of server 1 does not name %s (%v)", address, err)
-			}
+			testutil.Contains(t, e.log(t, 1), "quorum port of server 3 at "+address)
 			block(t, e, "del")
 			must(t, await(ctx, "the warning to go", func() bool { return !reported() }))
 		})
@@ -79,9 +70,8 @@ func TestWinnerWithWrongMTU(t *testing.T) {
 	sample.Omit(t)
 	t.Parallel()
 	e, ctx := start(t, Options{Servers: 3, config: "initLimit=1000\n"}), t.Context()
-	before, err := e.awaitLeader(ctx, 0)
-	must(t, err)
-	rest := slices.DeleteFunc([]int{1, 2, 3}, func(sid int) bool { return sid == before.sid })
+	before := e.leader(t, 0)
+	rest := e.without(before.sid)
 	for _, sid := range rest {
 		must(t, e.net.Node(sid).Command(ctx, "nft", fmt.Sprintf("table ip t { chain in { type filter hook input priority 0; "+
 			"ip saddr %s tcp sport 2888 ip length > 1400 drop; }; }", e.net.Node(before.sid).Addr)).Run())
@@ -103,30 +93,23 @@ func TestWinnerWithWrongMTU(t *testing.T) {
 	for _, sid := range append([]int{before.sid}, rest...) {
 		must(t, e.run(sid))
 	}
-	began := time.Now()
-	must(t, await(ctx, "the others to serve", func() bool { return serveAfter(ctx, e, before, rest) }))
-	t.Logf("they serve after %v", time.Since(began))
+	serveAfter(t, e, before, rest)
 }
 
 // TestClosedPortIsFoundEarly: the servers report a closed port before any election needs it.
 func TestClosedPortIsFoundEarly(t *testing.T) {
-	testbed.Need(t)
 	sample.Omit(t)
 	t.Parallel()
 	e := start(t, Options{Servers: 3, config: quorumTLS(t)})
 	rule(t, e, 1, "add ipproto tcp sport 2888 blackhole")
 	must(t, await(t.Context(), "status to name the port", func() bool { return reportsPortOf(t, e, 1) }))
-	if log, err := os.ReadFile(e.servers[2].path("server.log")); err != nil || strings.Contains(string(log), "refused") {
-		t.Errorf("the tries of an open port are logged (%v)", err)
-	}
+	testutil.Lacks(t, e.log(t, 2), "refused") // the tries of an open port are not logged
 }
 
 // rule changes the routing rules of a node, which serve as its firewall.
 func rule(t *testing.T, e *Ensemble, node int, rule string) {
 	t.Helper()
-	if out, err := e.net.Node(node).Command(t.Context(), strings.Fields("ip rule "+rule)...).CombinedOutput(); err != nil {
-		t.Fatalf("ip rule %s: %v: %s", rule, err, out)
-	}
+	testutil.Run(t, e.net.Node(node).Command(t.Context(), strings.Fields("ip rule "+rule)...))
 }
 
 func reportsPortOf(t *testing.T, e *Ensemble, sid int) bool {
@@ -138,32 +121,32 @@ func reportsPortOf(t *testing.T, e *Ensemble, sid int) bool {
 
 // TestLeaderKeepsOneFollower: of five servers one is dead, and the leader is cut off from two others.
 func TestLeaderKeepsOneFollower(t *testing.T) {
-	testbed.Need(t)
 	sample.Case(t, true)
 	t.Parallel()
 	e, ctx := start(t, Options{Servers: 5}), t.Context()
-	before, err := e.awaitLeader(ctx, 0)
-	must(t, err)
-	rest := slices.DeleteFunc([]int{1, 2, 3, 4, 5}, func(sid int) bool { return sid == before.sid })
+	before := e.leader(t, 0)
+	rest := e.without(before.sid)
 	e.servers[rest[0]].kill()
 	for _, sid := range rest[1:3] {
 		must(t, e.net.Shape(ctx, before.sid, sid, testbed.Shape{Loss: 1}))
 		must(t, e.net.Shape(ctx, sid, before.sid, testbed.Shape{Loss: 1}))
 	}
-	began := time.Now()
-	must(t, await(ctx, "three servers to serve in a new epoch", func() bool { return serveAfter(ctx, e, before, rest[1:]) }))
-	t.Logf("they serve after %v", time.Since(began))
+	serveAfter(t, e, before, rest[1:])
 }
 
-// serveAfter reports whether all these servers serve, and one of them leads a later term.
-func serveAfter(ctx context.Context, e *Ensemble, before term, sids []int) bool {
-	later := false
-	for _, sid := range sids {
-		a := e.srvr(ctx, sid)
-		if a.Mode == "" {
-			return false
+// serveAfter waits until all these servers serve, and one of them is in a later term.
+func serveAfter(t *testing.T, e *Ensemble, before term, sids []int) {
+	t.Helper()
+	began := time.Now()
+	must(t, await(t.Context(), fmt.Sprint("the servers ", sids, " to serve in a new epoch"), func() (later bool) {
+		for _, sid := range sids {
+			a, err := hostclient.Srvr(t.Context(), e.net.Node(0), e.addr(sid), answerLimit)
+			if err != nil {
+				return false
+			}
+			later = later || a.Zxid.Epoch() > before.epoch
 		}
-		later = later || a.Zxid.Epoch() > before.epoch
-	}
-	return later
+		return later
+	}))
+	t.Logf("they serve after %v", time.Since(began))
 }

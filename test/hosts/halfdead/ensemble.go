@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/internal/nameserver"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -20,8 +23,10 @@ import (
 // timing is that of zkctl init.
 const timing = "tickTime=2000\ninitLimit=10\nsyncLimit=5\n"
 
-// patience limits each wait for a condition.
-const patience = 90 * time.Second
+const (
+	patience    = 90 * time.Second // for each condition
+	answerLimit = 2 * time.Second  // for srvr
+)
 
 // Options describes an ensemble.
 type Options struct {
@@ -141,11 +146,11 @@ func (e *Ensemble) Close() (err error) {
 
 func (e *Ensemble) addr(sid int) string { return e.net.Node(sid).Addr.String() + ":2181" }
 
-func (e *Ensemble) addrs() (all []string) {
-	for sid := 1; sid <= e.o.Servers; sid++ {
-		all = append(all, e.addr(sid))
-	}
-	return all
+func (e *Ensemble) addrs() []string { return lists.Map(e.without(0), e.addr) }
+
+// without returns the ids of all servers but one, in order.
+func (e *Ensemble) without(except int) []int {
+	return lists.Filter(slices.Sorted(maps.Keys(e.servers)), func(sid int) bool { return sid != except })
 }
 
 // shape changes the links from and to a server.
@@ -153,24 +158,6 @@ func (e *Ensemble) shape(ctx context.Context, sid int, from, to testbed.Shape) e
 	return others(func(ctx context.Context, e *Ensemble, other int) error {
 		return errors.Join(e.net.Shape(ctx, sid, other, from), e.net.Shape(ctx, other, sid, to))
 	})(ctx, e, sid)
-}
-
-// srvr returns a server's answer to srvr, which is empty if it does not serve.
-func (e *Ensemble) srvr(ctx context.Context, sid int) (none fourletter.SrvrAnswer) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	conn, err := e.net.Node(0).Dial(ctx, "tcp", e.addr(sid))
-	if err != nil {
-		return none
-	}
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	fmt.Fprint(conn, fourletter.Srvr)
-	text, readErr := io.ReadAll(conn)
-	answer, err := fourletter.ParseSrvr(text)
-	if err != nil || readErr != nil {
-		return none
-	}
-	return answer
 }
 
 // A term is a leader with its epoch.
@@ -181,20 +168,11 @@ type term struct {
 
 // awaitLeader waits until all servers serve and one of them leads. It leaves out the server except.
 func (e *Ensemble) awaitLeader(ctx context.Context, except int) (leader term, err error) {
+	sids := e.without(except)
 	err = await(ctx, "a leader and its followers", func() bool {
-		leaders := 0
-		for sid := range e.servers {
-			if sid == except {
-				continue
-			}
-			switch a := e.srvr(ctx, sid); a.Mode {
-			case "":
-				return false
-			case fourletter.ModeLeader:
-				leader, leaders = term{sid, a.Zxid.Epoch()}, leaders+1
-			}
-		}
-		return leaders == 1
+		at, epoch, err := hostclient.Leader(ctx, e.net.Node(0), lists.Map(sids, e.addr), answerLimit)
+		leader = term{sids[at], epoch}
+		return err == nil
 	})
 	return leader, err
 }

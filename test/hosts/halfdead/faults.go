@@ -112,10 +112,8 @@ func wait(seconds time.Duration) step {
 // others applies a step to all servers but the victim.
 func others(do step) step {
 	return func(ctx context.Context, e *Ensemble, victim int) (err error) {
-		for sid := range e.servers {
-			if sid != victim {
-				err = errors.Join(err, do(ctx, e, sid))
-			}
+		for _, sid := range e.without(victim) {
+			err = errors.Join(err, do(ctx, e, sid))
 		}
 		return err
 	}

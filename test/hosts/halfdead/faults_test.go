@@ -22,6 +22,7 @@ var must = testutil.Must
 
 func start(t *testing.T, o Options) *Ensemble {
 	t.Helper()
+	testbed.Need(t)
 	o.Launch = ensemble.Zkctl(t)
 	e, err := Start(t.Context(), o)
 	must(t, err)
@@ -33,6 +34,19 @@ func start(t *testing.T, o Options) *Ensemble {
 		must(t, e.Close())
 	})
 	return e
+}
+
+// leader is awaitLeader for a test.
+func (e *Ensemble) leader(t *testing.T, except int) term {
+	t.Helper()
+	leader, err := e.awaitLeader(t.Context(), except)
+	must(t, err)
+	return leader
+}
+
+func (e *Ensemble) log(t *testing.T, sid int) string {
+	t.Helper()
+	return string(testutil.ReadFile(t, e.servers[sid].path("server.log")))
 }
 
 // A report is the output of status or doctor.
@@ -66,7 +80,6 @@ type outcome struct {
 }
 
 func TestFaults(t *testing.T) {
-	testbed.Need(t)
 	t.Parallel()
 	const gone, link, disk = "server-unreachable", "link-unsteady", "disk-stalled"
 	outcomes := map[string]outcome{
@@ -101,28 +114,20 @@ func quorumTLS(t *testing.T) string {
 }
 
 func checkFault(t *testing.T, e *Ensemble, f Fault, want outcome) {
-	leader := func(except int) term {
-		t.Helper()
-		l, err := e.awaitLeader(t.Context(), except)
-		must(t, err)
-		return l
-	}
-	before := leader(0)
+	before := e.leader(t, 0)
 	var during term
 	r, err := e.Inflict(t.Context(), f, 2*SessionTimeout, func(victim int) {
 		if during = before; !want.stays {
-			during = leader(victim)
+			during = e.leader(t, victim)
 		}
 		checkReports(t, e, f, want, victim)
 	})
 	must(t, err)
 	t.Logf("%+v", r)
-	if after := leader(0); after != during || f.Follower && during != before || !f.Outage && during.epoch > before.epoch+1 {
+	if after := e.leader(t, 0); after != during || f.Follower && during != before || !f.Outage && during.epoch > before.epoch+1 {
 		t.Errorf("needless elections: the leader was %+v before the fault, %+v during it and %+v after it", before, during, after)
 	}
-	if log, err := os.ReadFile(e.servers[before.sid].path("server.log")); !strings.Contains(string(log), want.logged) {
-		t.Errorf("the leader has not logged %q (%v)", want.logged, err)
-	}
+	testutil.Contains(t, e.log(t, before.sid), want.logged)
 	if len(r.Lost) > 0 && !f.Outage {
 		t.Errorf("clients of the servers %v lost their sessions", r.Lost)
 	}

@@ -23,7 +23,6 @@ var (
 
 // TestStability makes servers slow, but not faulty. None of them may leave its leader.
 func TestStability(t *testing.T) {
-	testbed.Need(t)
 	o := Options{Servers: 3, realDisk: true}
 	t.Run("busy", func(t *testing.T) {
 		sample.Long(t)
@@ -54,8 +53,7 @@ func TestStability(t *testing.T) {
 // endure writes to a number of znodes at a rate, or at full speed with 0. It returns how many snapshots the leader wrote.
 func endure(t *testing.T, e *Ensemble, keys int, rate float64) int {
 	ctx := t.Context()
-	first, err := e.awaitLeader(ctx, 0)
-	must(t, err)
+	first := e.leader(t, 0)
 	departed := departures(t, e)
 	b, err := bench.Open(ctx, bench.Config{
 		Client: client.Config{Servers: e.addrs(), Dial: e.net.Node(0).Dial}, Path: "/load", Keep: true,
@@ -77,8 +75,7 @@ func endure(t *testing.T, e *Ensemble, keys int, rate float64) int {
 		must(t, err)
 		written += snapshots() - before
 		t.Logf("%.0f writes a second, median %v, longest pause %v; %d snapshots so far", r.PerSecond(), r.Latency.Percentile(50), r.Pause, written)
-		now, err := e.awaitLeader(ctx, 0)
-		must(t, err)
+		now := e.leader(t, 0)
 		if n := departures(t, e) - departed; now != first || n > 0 || r.Answers == 0 || len(r.Errors) > 0 {
 			t.Fatalf("the leader was %+v and is %+v, servers began %d elections; %d writes, errors %v", first, now, n, r.Answers, r.Errors)
 		}

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
@@ -31,16 +32,14 @@ func TestJAASFileWithProperty(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, SASL: true, Empty: 1, Flags: []string{"-Dapp.pw=" + apachebed.SASLPassword}},
 		`sed -i 's/`+apachebed.SASLPassword+`/${app.pw}/' /etc/zookeeper/conf/jaas.conf`)
-	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.adopt()
 	j.expect(0, "migrate --yes")
 	j.expect(0, "migrate --finish --yes")
 	j.sh("echo '  - {name: h2, address: h2, id: 2}' >>hosts.yaml")
 	j.expect(0, "install --yes")
 	j.sh("zkctl znode create /a --servers h2:2181")
 	j.expect(0, "plan", "nothing to do")
-	if out := j.sh("zkctl doctor -i hosts.yaml || test $? = 3"); strings.Contains(out, "inventory-differs") {
-		t.Error(out)
-	}
+	testutil.Lacks(t, j.sh("zkctl doctor -i hosts.yaml || test $? = 3"), "inventory-differs")
 }
 
 func TestQuorumTLSKeepsItsStores(t *testing.T) {
@@ -53,7 +52,7 @@ $k -importcert -keystore trust.jks -file zk.crt
 printf '%s\n' standaloneEnabled=false server.1=h1:2888:3888 sslQuorum=true >>zoo.cfg
 for s in key trust; do printf 'ssl.quorum.%sStore.%s\n' $s location=$PWD/$s.jks $s password=secret; done >>zoo.cfg
 systemctl restart zookeeper`)
-	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.adopt()
 	j.expect(0, "migrate --yes", "HEALTHY")
 	j.everywhere("grep -x sslQuorum=true /etc/zkctl/zoo.cfg")
 	j.expect(0, "plan", "nothing to do")
@@ -62,7 +61,7 @@ systemctl restart zookeeper`)
 func TestServerWithoutWrites(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34, Servers: 1}, `test -z "$(find /srv/zk -name 'log.*')"`)
-	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.adopt()
 	j.expect(0, "migrate --yes", "backup: ")
 }
 
@@ -108,9 +107,10 @@ command=/bin/sleep infinity
 programs=zk,broker
 END
 systemctl enable --now supervisor`)
-	const broker, file = "supervisorctl pid streams:broker", "cat /etc/supervisor/conf.d/streams.conf"
-	pid, text := j.collect(broker), j.collect(file)
-	j.sh("zkctl adopt h1 >hosts.yaml")
+	const broker = "supervisorctl pid streams:broker"
+	pid := j.collect(broker)
+	j.more = "/etc/supervisor/conf.d/streams.conf"
+	j.adopt()
 	j.expect(0, "znode create /a kept")
 	j.expect(0, "logs --grep binding", "2181")
 	j.expect(0, "stop --yes")
@@ -127,11 +127,8 @@ systemctl enable --now supervisor`)
 	j.Reboot(t)
 	j.everywhere("timeout 60 sh -c 'until supervisorctl status streams:broker | grep RUNNING; do sleep 0.2; done'; supervisorctl status streams:zk | grep 'Not started'")
 	j.runsOn(j.Servers, ownServer)
-	j.expect(0, "migrate --back --yes")
+	j.goBack()
 	j.everywhere("supervisorctl status streams:zk | grep RUNNING")
-	if now := j.collect(file); now != text {
-		t.Errorf("the way back leaves\n%s", now)
-	}
 	j.expect(0, "znode get /a", "kept")
 }
 
@@ -186,9 +183,7 @@ END
 printf '%s\n' 'set daemon 3' 'check process zk with pidfile /run/zk.pid' 'start program = "/opt/kafka/watch" with timeout 5 seconds' >monitrc
 printf '%s\n' [Service] KillMode=process 'ExecStart=/usr/bin/monit -I -c /opt/kafka/monitrc' [Install] WantedBy=multi-user.target >/etc/systemd/system/monit.service
 chmod 700 watch monitrc; systemctl daemon-reload; systemctl enable --now monit`)
-	const file = "cat /opt/kafka/config/zookeeper.properties"
-	text := j.collect(file)
-	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.adopt()
 	j.expect(0, "znode create /a kept")
 	j.expect(1, "migrate --yes", "monit.service", "--accept monit")
 	j.expect(0, "migrate --yes --accept monit")
@@ -198,12 +193,8 @@ chmod 700 watch monitrc; systemctl daemon-reload; systemctl enable --now monit`)
 if ss -ltn | grep :2181; then exit 1; fi`)
 	j.expect(0, "start")
 	j.expect(3, "doctor", "old-server", "monit")
-	j.expect(0, "migrate --back --yes")
-	j.runsOn(j.Servers, oldServer)
+	j.goBack()
 	j.expect(0, "znode get /a", "kept")
-	if now := j.collect(file); now != text {
-		t.Errorf("the way back leaves\n%s", now)
-	}
 }
 
 func TestWayBackIsCheckedFirst(t *testing.T) {
@@ -215,6 +206,6 @@ func TestWayBackIsCheckedFirst(t *testing.T) {
 	j.expect(0, "migrate --yes", "--back works")
 
 	// A configuration management system writes the old file again.
-	j.everywhere("sed -i /peerType/d " + j.sh(`awk '/^  config: / { printf "%s", $2 }' hosts.yaml`))
+	j.everywhere("sed -i /peerType/d " + j.oldConfig())
 	j.expect(0, "migrate --yes", "Apache ZooKeeper refuses to start with it")
 }

@@ -1,12 +1,10 @@
 package migration
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/apachebed"
@@ -20,17 +18,18 @@ func TestMigrateDebian(t *testing.T) {
 	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, dependents)
 	j.units = []string{"kafka", "bound", "packaged"}
-	verify := j.write()
+	_, verify := j.Load(t)
 	j.adopt()
 	_, err := j.Session(t).Create(t.Context(), "/closed", nil, client.WithACL(client.ACL{Perms: 1, ID: client.ID{Scheme: "digest", ID: "nobody:none"}}))
 	harness.Must(t, err)
 	flagsAreKept := func() {
-		j.refusesAnonymous()
+		j.RefusesAnonymous(t)
 		j.acceptsBytes(3 << 20)
 		j.superReads("/closed")
 	}
 
-	harness.Exec(t, j.Servers[0], dropClientsOnce)
+	// The new server drops its clients during the first comparison, as it can in an election.
+	harness.Exec(t, j.Servers[0], beforeChecksums(`rm "$0"; ss -Kt state established sport = :2181 >/dev/null`))
 	j.change("migrate --yes", ownServer, "trying again after: compare the tree of h1")
 	flagsAreKept()
 	j.purgeKeeps(30)
@@ -51,13 +50,15 @@ rm -rf /etc/zookeeper`)
 	verify()
 }
 
-// dropClientsOnce ends the client connections of a host's new server during the first comparison of its tree, as an
-// election can. zkctl computes the checksums under nice.
-const dropClientsOnce = `install /dev/stdin /usr/local/bin/nice <<'END'
-#!/bin/sh
-case $* in *'"sum"'*) [ ! -e /etc/zkctl/zoo.cfg ] || { rm "$0"; ss -Kt state established sport = :2181 >/dev/null; } ;; esac
-exec /usr/bin/nice "$@"
-END`
+// before returns a script after which a host runs some lines before each call of a program in /usr/bin.
+func before(program, lines string) string {
+	return fmt.Sprintf("install /dev/stdin /usr/local/bin/%s <<'END'\n#!/bin/sh\n%s\nexec /usr/bin/%[1]s \"$@\"\nEND", program, lines)
+}
+
+// beforeChecksums is [before] for the checksums of a new server's tree, which zkctl computes under nice.
+func beforeChecksums(lines string) string {
+	return before("nice", `case $* in *'"sum"'*) [ ! -e /etc/zkctl/zoo.cfg ] || { `+lines+`; } ;; esac`)
+}
 
 // dependents adds two more kinds of units to the kafka.service of the layout.
 const dependents = `unit() {
@@ -82,7 +83,7 @@ func TestMigrateTarball34(t *testing.T) {
 			t.Fatalf("a container znode before --finish: %v", err)
 		}
 	}
-	verify := j.write()
+	_, verify := j.Load(t)
 	j.adopt()
 	j.expect(0, "migrate --yes --only h1")
 	j.runsOn(j.Servers[:1], ownServer)
@@ -109,14 +110,14 @@ func TestMigrateTarball34(t *testing.T) {
 func TestMigrateKafka39(t *testing.T) {
 	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Kerberos: true}, ":")
-	verify := j.write()
+	_, verify := j.Load(t)
 	j.adopt()
 	j.migrate()
-	j.refusesAnonymous()
+	j.RefusesAnonymous(t)
 	j.reboot(ownServer)
 	j.goBack()
 	j.reboot(oldServer)
-	j.refusesAnonymous()
+	j.RefusesAnonymous(t)
 	verify()
 }
 
@@ -136,6 +137,7 @@ type journey struct {
 	units   []string // that depend on the server
 	watched bool     // something keeps starting the old server
 
+	more  string // further files that the way back must restore
 	files string // what starts the old servers, before the migration
 	pids  string // of units, since the last boot
 }
@@ -153,17 +155,6 @@ func startJourney(t *testing.T, o apachebed.Options, script string) *journey {
 	j.everywhere(script)
 	j.WaitServing(t)
 	return j
-}
-
-// write starts a writer for the reboots between the operations. It returns the function that asks each server for its writes.
-func (j *journey) write() (verify func()) {
-	w := j.StartWriter(j.t)
-	return func() {
-		j.t.Helper()
-		w.Progress(j.t)
-		w.Halt()
-		j.WantWrites(j.t, w, w.Acked(), j.Servers)
-	}
 }
 
 // everywhere runs a script with sh -e on the hosts of all servers.
@@ -200,7 +191,7 @@ func (j *journey) expect(status int, command string, texts ...string) {
 
 func (j *journey) oldFiles() string {
 	j.t.Helper()
-	return j.collect(`find /etc/systemd/system /etc/init.d /etc/cron.d /etc/rc.local ` + j.Site.Config + ` ! -name '*zkctl*purge*' ! -name timers.target.wants \
+	return j.collect(`find /etc/systemd/system /etc/init.d /etc/cron.d /etc/rc.local ` + j.Site.Config + " " + j.more + ` ! -name '*zkctl*purge*' ! -name timers.target.wants \
 	-printf '%p %m %u %l\n' -type f -exec cksum {} + 2>/dev/null | sort`)
 }
 
@@ -209,10 +200,11 @@ func (j *journey) unitPIDs() string {
 	return j.collect("for unit in " + strings.Join(j.units, " ") + "; do systemctl is-active $unit && systemctl show -p MainPID $unit || exit; done")
 }
 
+// adopt writes the inventory, and notes what the way back must restore. It names a host other than the first, if there is one.
 func (j *journey) adopt() {
 	j.t.Helper()
 	j.files, j.pids = j.oldFiles(), j.unitPIDs()
-	j.sh("zkctl adopt h2 >hosts.yaml")
+	j.sh("zkctl adopt " + j.Servers[min(1, len(j.Servers)-1)].Name + " >hosts.yaml")
 }
 
 // change runs a command, after which all hosts must run a server.
@@ -227,9 +219,9 @@ func (j *journey) migrate() {
 	j.change("migrate --yes", ownServer)
 }
 
-func (j *journey) goBack() {
+func (j *journey) goBack(texts ...string) {
 	j.t.Helper()
-	j.change("migrate --back --yes", oldServer)
+	j.change("migrate --back --yes", oldServer, texts...)
 	if now := j.oldFiles(); now != j.files {
 		j.t.Errorf("the way back did not restore the files:\n%s\nwant\n%s", now, j.files)
 	}
@@ -279,55 +271,26 @@ func (j *journey) purgeKeeps(count int) {
 grep -E -e '^ExecStart=.* --keep[ =]%d( |$)' /etc/systemd/system/*-purge.service`, count))
 }
 
-// onEach calls use with a session on each server in turn, and returns the result for each.
-func (j *journey) onEach(configure func(*client.Config), use func(context.Context, *client.Client) error) (errs []error) {
-	for _, h := range j.Servers {
-		ctx, cancel := context.WithTimeout(j.t.Context(), time.Minute)
-		cfg := j.ClientConfig(h)
-		configure(&cfg)
-		c, err := client.Open(ctx, cfg)
-		if err == nil {
-			err = use(ctx, c)
-			_ = c.Close() // the server may have closed the connection
-		}
-		cancel()
-		errs = append(errs, err)
-	}
-	return errs
-}
-
-func (j *journey) refusesAnonymous() {
-	j.t.Helper()
-	for _, err := range j.onEach(func(cfg *client.Config) { cfg.SASL = nil }, func(ctx context.Context, c *client.Client) error {
-		_, err := c.Create(ctx, "/anonymous", nil)
-		return err
-	}) {
-		if !errors.Is(err, client.ErrLoginRequired) {
-			j.t.Errorf("a write without a login: %v", err)
-		}
-	}
-}
-
 // acceptsBytes checks that jute.maxbuffer is kept.
 func (j *journey) acceptsBytes(size int) {
 	j.t.Helper()
-	harness.Must(j.t, errors.Join(j.onEach(func(*client.Config) {}, func(ctx context.Context, c *client.Client) error {
-		_, err := c.Create(ctx, "/large-", make([]byte, size), client.Sequential)
-		return err
-	})...))
+	for _, h := range j.Servers {
+		c := j.Session(j.t, h)
+		_, err := c.Create(j.t.Context(), "/large-", make([]byte, size), client.Sequential)
+		harness.Must(j.t, errors.Join(err, c.Close()))
+	}
 }
 
 // superReads checks that superDigest is kept.
 func (j *journey) superReads(path string) {
 	j.t.Helper()
-	harness.Must(j.t, errors.Join(j.onEach(func(*client.Config) {}, func(ctx context.Context, c *client.Client) error {
+	for _, h := range j.Servers {
+		c, ctx := j.Session(j.t, h), j.t.Context()
 		if _, _, err := c.Get(ctx, path); !errors.Is(err, client.ErrNoAuth) {
-			return errors.Join(errors.New("an ordinary user is not refused "+path), err)
+			j.t.Fatalf("%s does not refuse %s to an ordinary user: %v", h.Name, path, err)
 		}
-		if err := c.AddAuth(ctx, "digest", []byte(apachebed.SuperLogin)); err != nil {
-			return err
-		}
+		harness.Must(j.t, c.AddAuth(ctx, "digest", []byte(apachebed.SuperLogin)))
 		_, _, err := c.Get(ctx, path)
-		return err
-	})...))
+		harness.Must(j.t, errors.Join(err, c.Close()))
+	}
 }

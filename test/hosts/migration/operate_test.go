@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
@@ -13,26 +14,21 @@ import (
 // TestOperate runs the commands for an adopted ensemble on Debian's package, under load.
 func TestOperate(t *testing.T) {
 	sample.Long(t)
-	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian})
-	h1 := b.Servers[0]
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian}, ":")
+	h1 := j.Servers[0]
 	expect := func(status int, command string, texts ...string) string {
 		t.Helper()
-		return b.Expect(t, status, "zkctl "+command, texts...).All()
+		return j.Expect(t, status, "zkctl "+command, texts...).All()
 	}
-	// state describes what must stay as it is: Kafka's process, and the owners of Apache's files.
-	state := func() (all string) {
-		for _, h := range b.Servers {
-			all += harness.Exec(t, h, "systemctl show -p MainPID kafka; find /var/lib/zookeeper /var/log/zookeeper ! -type l ! -user zookeeper; find /var/tmp /var/lib/zookeeper -name '.zkctl*'") + "\n"
-		}
-		return all
-	}
-	before := state()
-	b.Expect(t, 0, `zkctl adopt --accept-new-host-keys h1 >hosts.yaml && mkdir backups && echo '{name: a, hosts: [{name: h1, address: h1}]}' >plain.yaml`)
-	b.Env = []string{"ZKCTL_INVENTORY=" + inventory}
+	// state shows what must stay as it is: Kafka's process, and the owners of Apache's files.
+	const state = "systemctl show -p MainPID kafka; find /var/lib/zookeeper /var/log/zookeeper ! -type l ! -user zookeeper; find /var/tmp /var/lib/zookeeper -name '.zkctl*'"
+	first := j.collect(state)
+	j.Expect(t, 0, `zkctl adopt --accept-new-host-keys h1 >hosts.yaml && mkdir backups && echo '{name: a, hosts: [{name: h1, address: h1}]}' >plain.yaml`)
+	j.Env = []string{"ZKCTL_INVENTORY=" + inventory}
 	expect(1, "logs -i plain.yaml", "zkctl adopt")
 	expect(1, "stop -i plain.yaml -y", "zkctl adopt")
 
-	writer := b.StartWriter(t) // also for the commands that only read
+	writer := j.StartWriter(t) // also for the commands that only read
 	expect(0, "status", "HEALTHY")
 	expect(0, "doctor", "no findings")
 	expect(0, "logs --since 10m --grep 'ELECTION TOOK'", "h1  ", "h2  ", "h3  ")
@@ -45,17 +41,17 @@ func TestOperate(t *testing.T) {
 	}
 	expect(0, "znode restore /undo -y --undo $(zkctl znode log -i hosts.yaml -R /undo 2>&1 | grep -o 'restore /undo --undo [^ ]*' | cut -d' ' -f4)", "created: 2,")
 	expect(0, "znode get /undo/a", "kept")
-	b.Expect(t, 0, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
+	j.Expect(t, 0, "sed -i 's/keep: 30/keep: 3/' hosts.yaml") // autopurge still keeps 30
 	expect(0, "purge -o json", `"keep": 30`)
 
-	leader := b.WaitServing(t)
+	leader := j.WaitServing(t)
 	out := expect(0, "restart -y", "HEALTHY")
 	if last := out[strings.LastIndex(out, "restart server "):]; !strings.HasPrefix(last, "restart server "+leader.Name) {
 		t.Errorf("the leader %s was not the last one:\n%s", leader.Name, out)
 	}
 	expect(0, "stop -y --only h1")
 	harness.Exec(t, h1, "! ps -C java -o stat= | grep -v Z")
-	b.AwaitStatus(t, inventory, "a degraded ensemble", func(s fixture.Status) bool { return s.Verdict == "degraded" }) // h1 may have led
+	j.AwaitStatus(t, inventory, "a degraded ensemble", func(s fixture.Status) bool { return s.Verdict == "degraded" }) // h1 may have led
 	expect(3, "doctor", "server-stopped", "zkctl start -i hosts.yaml --only h1")
 	expect(1, "restart -y --only h2", "quorum")
 	expect(0, "start", "HEALTHY")
@@ -64,19 +60,17 @@ func TestOperate(t *testing.T) {
 	expect(0, "install -y --only h1")
 	expect(0, "plan --only h1", "nothing to do")
 	harness.Exec(t, h1, "test ! -e /etc/zkctl && systemctl start zkctl-h1-purge && systemctl cat zkctl-h1-purge | grep -c -e '--keep 30$' -e '^User=zookeeper$' | grep -x 2")
-	b.Expect(t, 0, "echo 'backup: {dir: /var/backups/zk, stagger: 1s}' >>hosts.yaml")
+	j.Expect(t, 0, "echo 'backup: {dir: /var/backups/zk, stagger: 1s}' >>hosts.yaml")
 	expect(0, "install -y --only h1")
 	expect(0, "plan --only h1", "nothing to do")
 	harness.Exec(t, h1, "systemctl start zkctl-h1-backup && zkctl backup verify /var/backups/zk/*")
-	if out := expect(3, "doctor", "h2: backup-fails"); strings.Contains(out, "h1: backup-") {
-		t.Errorf("h1 has a backup:\n%s", out)
-	}
+	testutil.Lacks(t, expect(3, "doctor", "h2: backup-fails"), "h1: backup-")
 	expect(0, "uninstall -y", "unchanged")
 	harness.Exec(t, h1, "ls /var/backups/zk/*.tar.gz && test ! -e /etc/zkctl && test ! -e /usr/local/bin/zkctl && ! ls /etc/systemd/system | grep zkctl")
 
-	if after := state(); after != before {
-		t.Errorf("before:\n%s\nafter:\n%s", before, after)
+	if after := j.collect(state); after != first {
+		t.Errorf("before:\n%s\nafter:\n%s", first, after)
 	}
 	writer.Progress(t)
-	b.Verify(t, writer)
+	j.Verify(t, writer)
 }

@@ -72,17 +72,17 @@ func TestPublicInstallations(t *testing.T) {
 			if c.release == "" {
 				o.Layout = apachebed.Debian
 			}
-			j := &journey{Bed: apachebed.Start(t, o), t: t, units: c.units, watched: c.watched}
+			j := &journey{Bed: apachebed.Start(t, o), t: t, units: c.units, watched: c.watched, more: "/etc/supervisor " + c.files}
 			j.sh("zkctl adopt h1 >hosts.yaml")
-			j.Site.Config = "/etc/supervisor " + c.files + " " + j.sh(`awk '/^  config: / { printf "%s", $2 }' hosts.yaml`)
+			j.Site.Config = j.oldConfig()
 			j.files, j.pids = j.oldFiles(), j.unitPIDs()
 			j.expect(0, "znode create /old kept")
-			before := j.findings()
+			known := j.findings()
 			if c.accept != "" {
 				j.expect(1, "migrate --yes", c.accept)
 			}
 			if c.watched { // doctor may see an attempt
-				before = append(before, "old-server")
+				known = append(known, "old-server")
 				j.expect(0, "migrate --yes "+c.accept)
 			} else {
 				j.expect(0, "migrate --yes "+c.accept, reviewed)
@@ -91,19 +91,20 @@ func TestPublicInstallations(t *testing.T) {
 			j.expect(0, "znode create /old/new kept")
 			j.reboot(ownServer)
 			for _, code := range j.findings() {
-				if !slices.Contains(before, code) {
+				if !slices.Contains(known, code) {
 					t.Errorf("doctor has the new finding %s", code)
 				}
 			}
 			j.expect(0, "plan", "nothing to do")
-			j.expect(0, "migrate --back --yes", c.back)
-			j.runs(oldServer)
+			j.goBack(c.back)
 			j.expect(0, "znode get /old/new", "kept")
-			if now := j.oldFiles(); now != j.files {
-				t.Errorf("the way back did not restore the files:\n%s\nwant\n%s", now, j.files)
-			}
 		})
 	}
+}
+
+// oldConfig returns the path of Apache's configuration file, as the inventory has it.
+func (j *journey) oldConfig() string {
+	return j.sh(`awk '/^  config: / { printf "%s", $2 }' hosts.yaml`)
 }
 
 // findings returns the codes of doctor's findings.

@@ -4,24 +4,20 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// These are the values of engine in an inventory.
-const (
-	apache = "apache"
-	own    = "zkctl"
-)
+const apache, own = apachebed.Apache, apachebed.Own
 
 const (
 	forward = "migrate --yes"
@@ -79,22 +75,8 @@ func (s *scene) adopt(t *testing.T, r *rand.Rand) {
 }
 
 // running returns the engine of each server that runs on a host.
-func running(h *testbed.Host) (found []string) {
-	root, err := h.Root()
-	if err != nil {
-		return nil
-	}
-	files, _ := filepath.Glob(root + "/proc/[0-9]*/cmdline") // the pattern is well-formed
-	for _, file := range files {
-		words, _ := os.ReadFile(file) // the process may be gone
-		switch {
-		case apachebed.IsServer(words):
-			found = append(found, apache)
-		case strings.Contains(string(words), "\x00start-foreground\x00"):
-			found = append(found, own)
-		}
-	}
-	return found
+func running(h *testbed.Host) []string {
+	return lists.Map(apachebed.Running(h), func(p apachebed.Process) string { return p.Engine })
 }
 
 func hasFile(h *testbed.Host, path string) bool {

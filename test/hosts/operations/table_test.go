@@ -3,6 +3,9 @@ package operations
 import (
 	"slices"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An operation changes an ensemble.
@@ -27,17 +30,8 @@ func to(m members) func(*scene) members { return func(*scene) members { return m
 func keep(n int) func(*scene) members {
 	return func(s *scene) members {
 		m := s.from
-		m.voters = nil
-		for i, h := range s.Servers {
-			if h.Name == s.leader {
-				m.voters = append(m.voters, i+1)
-			}
-		}
-		for i := range s.Servers {
-			if len(m.voters) < n && !slices.Contains(m.voters, i+1) {
-				m.voters = append(m.voters, i+1)
-			}
-		}
+		leader := 1 + slices.IndexFunc(s.Servers, func(h *testbed.Host) bool { return h.Name == s.leader })
+		m.voters = lists.Add([]int{leader}, s.from.voters...)[:n]
 		slices.Sort(m.voters)
 		return m
 	}

@@ -5,17 +5,18 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
+	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -47,6 +48,9 @@ hosts:
 func (m migration) zkctl(t *testing.T, args ...string) (string, error) {
 	env := append(os.Environ(), "HOME="+m.dir, "XDG_STATE_HOME="+m.dir)
 	r := cli.Zkctl{Env: env}.Try(t, append(args, "--yes", "-i", filepath.Join(m.dir, "hosts.yaml"))...)
+	if *fixture.Chatty {
+		t.Log(r.Out)
+	}
 	return r.Out, r.Err
 }
 
@@ -55,37 +59,22 @@ func (m migration) zkctl(t *testing.T, args ...string) (string, error) {
 func (m migration) refuses(t *testing.T, hosts []string, says ...string) {
 	t.Helper()
 	m.write(t, hosts...)
-	before := listing(t, m.Dir(1))
+	before := testutil.Listing(t, m.Dir(1))
 	out, err := m.zkctl(t, "install", "--take-over", "--only", "zk1")
 	if err == nil {
 		t.Fatalf("zk1 was taken over with\n%s\n%s", strings.Join(hosts, ""), out)
 	}
 	for _, want := range append(says, "nothing was changed") {
-		if want = strings.ReplaceAll(want, "DIR", m.Dir(1)); !strings.Contains(out, want) {
-			t.Errorf("it does not say %q:\n%s", want, out)
-		}
+		testutil.Contains(t, out, strings.ReplaceAll(want, "DIR", m.Dir(1)))
 	}
-	if after := listing(t, m.Dir(1)); after != before {
+	if after := testutil.Listing(t, m.Dir(1)); !slices.Equal(after, before) {
 		t.Errorf("the files were\n%s\nand are\n%s", before, after)
 	}
-	if *fixture.Chatty {
-		t.Log(out)
-	}
 }
 
-func listing(t *testing.T, dir string) string {
+func (m migration) connect(t *testing.T, sid int) *client.Client {
 	t.Helper()
-	return strings.Join(testutil.Listing(t, dir), "")
-}
-
-func (m migration) connect(t *testing.T, sid int) *zk.Conn {
-	t.Helper()
-	c := gozk.Client{Timeout: fixture.SessionTimeout}.Dial(t, m.Addr(sid))
-	fixture.Eventually(t, "a session", func() error {
-		_, err := c.Sync("/")
-		return err
-	})
-	return c
+	return zkclient.Visit(t, client.Config{Servers: []string{m.Addr(sid)}})
 }
 
 // TestTakeOver tries inventories that would lose the transaction logs or split
@@ -102,9 +91,10 @@ func TestTakeOver(t *testing.T) {
 	const znodes = 40
 	c := m.connect(t, 1)
 	for i := range znodes {
-		gozk.Create(t, c, fmt.Sprintf("/n%d", i), "", 0)
+		_, err := c.Create(t.Context(), fmt.Sprintf("/n%d", i), nil)
+		harness.Must(t, err)
 	}
-	c.Close()
+	harness.Must(t, c.Close())
 
 	const both = "dataDir: DIR/zkdata, dataLogDir: DIR/zkdatalog"
 	right := []string{m.host(1, both), m.host(2, both), m.host(3, both)}
@@ -140,10 +130,7 @@ func TestTakeOver(t *testing.T) {
 		if err != nil || sid > 1 && !strings.Contains(out, "snapCount: 20") {
 			t.Fatalf("zk%d: %v\n%s", sid, err, out)
 		}
-		if *fixture.Chatty {
-			t.Log(out)
-		}
-		names, _, err := m.connect(t, sid).Children("/")
+		names, err := hostclient.List(t.Context(), m.connect(t, sid), "/")
 		if err != nil || len(names) != znodes+1 {
 			t.Errorf("zk%d has %d znodes: %v", sid, len(names)-1, err)
 		}

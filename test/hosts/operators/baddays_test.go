@@ -102,15 +102,13 @@ func (w *world) writeWithOldFile(c *cluster) {
 }
 
 func (w *world) upgradeAndBack(c *cluster) {
-	w.release = 1 - w.release
-	w.tell("the operator gets another zkctl")
+	w.switchRelease()
 	r := w.operate(c, c.current(), "upgrade")
 	if r.outcome == done && r.changed {
 		w.takeWayBack(c, "rollback")
 	}
 	if r.outcome != failed {
-		w.release = 1 - w.release
-		w.tell("the operator goes back to the former zkctl")
+		w.switchRelease()
 	}
 }
 

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 )
 
 // A view is what a check has seen of an ensemble.
@@ -51,12 +54,9 @@ func (w *world) settle(c *cluster) {
 	if 2*len(running) <= len(c.current().members) {
 		return
 	}
+	addresses := lists.Map(running, func(h *host) string { return c.writers[h.index].address() })
 	for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(200 * time.Millisecond) {
-		var modes []string
-		for _, h := range running {
-			modes = append(modes, c.writers[h.index].role(w.t.Context()).mode)
-		}
-		if !slices.Contains(modes, "") && (slices.Contains(modes, "leader") || slices.Contains(modes, "standalone")) {
+		if _, _, err := hostclient.Leader(w.t.Context(), w.fixture.Controller(), addresses, answerLimit); err == nil {
 			return
 		}
 	}

@@ -171,13 +171,17 @@ func (w *world) moveLeader(c *cluster) {
 	w.operate(c, s, "leader move", pick(w, choices).Name)
 }
 
+// upgrade gives the operator the other zkctl. If that is refused, the operator goes back to the former one.
 func (w *world) upgrade(c *cluster) {
-	w.release = 1 - w.release
-	w.tell("the operator gets another zkctl")
+	w.switchRelease()
 	if w.operate(c, w.someSheet(c), "upgrade").outcome == refused {
-		w.release = 1 - w.release
-		w.tell("the operator goes back to the former zkctl")
+		w.switchRelease()
 	}
+}
+
+func (w *world) switchRelease() {
+	w.release = 1 - w.release
+	w.tell("the operator now has release %d of zkctl", w.release)
 }
 
 func (w *world) backUp(c *cluster) {

@@ -12,11 +12,7 @@ import (
 // of steps, so they leave the stories of the others as they are.
 const firstAdopted = 1_000_001
 
-// These are the values of engine in an inventory.
-const (
-	apache = "apache"
-	own    = "zkctl"
-)
+const apache, own = apachebed.Apache, apachebed.Own
 
 var offersBack = regexp.MustCompile(`--back (works|ends the trial)`)
 

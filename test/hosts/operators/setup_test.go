@@ -104,7 +104,7 @@ func (w *world) installed(l *layout) *testbed.Saved {
 		}
 	}
 	for _, wr := range slices.Concat(w.clusters[0].writers, w.clusters[1].writers) {
-		wr.stop()
+		wr.loop.Load().Leave()
 	}
 	w.copySecrets(w.dir, l.dir)
 	var err error

@@ -32,19 +32,10 @@ func (h *host) server(c *cluster) string {
 
 // servers returns the process ids of an ensemble's servers on a host, by their engines.
 func (h *host) servers(c *cluster) map[string]string {
-	root, err := h.Root()
-	if err != nil {
-		return nil
-	}
 	pids := make(map[string]string)
-	for _, file := range glob(root + "/proc/[0-9]*/cmdline") {
-		words, _ := os.ReadFile(file) // the process may be gone
-		pid := filepath.Base(filepath.Dir(file))
-		switch {
-		case strings.Contains(string(words), "\x00start-foreground\x00--config\x00"+c.confDir()+"/"):
-			pids[own] = cmp.Or(pids[own], pid)
-		case c.apache != "" && apachebed.IsServer(words):
-			pids[apache] = cmp.Or(pids[apache], pid)
+	for _, p := range apachebed.Running(h.Host) {
+		if p.Engine == own && strings.Contains(strings.Join(p.Args, " "), " --config "+c.confDir()+"/") || p.Engine == apache && c.apache != "" {
+			pids[p.Engine] = cmp.Or(pids[p.Engine], p.PID)
 		}
 	}
 	return pids

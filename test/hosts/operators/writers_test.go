@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/client"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 )
 
@@ -99,16 +98,8 @@ func (w *world) startWriters() {
 				Client: client.Config{Servers: []string{wr.address()}, Dial: wr.dial(w.fixture.ClientConfig().Dial)},
 				Root:   parent, Pause: 10 * time.Millisecond, Steady: true, Value: func(string) []byte { return nil }, Then: wr.acknowledged,
 			}))
-			w.t.Cleanup(wr.stop)
+			w.t.Cleanup(wr.loop.Load().Leave)
 		}
-	}
-}
-
-// stop ends the writes. The session is left to expire, because its server may be gone.
-func (wr *writer) stop() {
-	loop := wr.loop.Load()
-	if loop.Halt(); loop.Session() != nil {
-		loop.Session().Leave()
 	}
 }
 
@@ -159,14 +150,8 @@ type role struct {
 }
 
 func (wr *writer) role(ctx context.Context) role {
-	text, _ := fourletter.Client{Via: wr, Timeout: answerLimit}.Ask(ctx, wr.address(), fourletter.Srvr) // no answer has no mode
-	answer, _ := fourletter.ParseSrvr(text)
+	answer, _ := hostclient.Srvr(ctx, wr.w.fixture.Controller(), wr.address(), answerLimit) // no answer has no mode
 	return role{answer.Mode, answer.Zxid.Epoch()}
-}
-
-// Dial connects for a four-letter word.
-func (wr *writer) Dial(ctx context.Context, address string) (net.Conn, error) {
-	return wr.w.fixture.Controller().Dial(ctx, "tcp", address)
 }
 
 // list waits for a new write, and returns the znodes that the server then has, or nil if it acknowledges none. They must

@@ -110,7 +110,7 @@ func (p *powered) cutUnderWrites(t *testing.T) {
 	})
 	p.cutPower()
 	for _, w := range running {
-		w.leave()
+		w.Leave()
 	}
 	for _, s := range p.servers {
 		t.Logf("%s: the disk lost %d sectors after %d acknowledged writes", s.fs, s.disk.losePower(t), acked(s.writers...))

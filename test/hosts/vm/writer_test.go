@@ -60,15 +60,8 @@ func startWriter(t *testing.T, cfg client.Config, root string) *writer {
 			previous = write.Path
 			return err
 		}})
-	t.Cleanup(w.leave)
+	t.Cleanup(w.Leave)
 	return w
-}
-
-// leave ends the writer without a word to its server, which may have no power.
-func (w *writer) leave() {
-	if w.Halt(); w.Session() != nil {
-		w.Session().Leave()
-	}
 }
 
 // wantNoFailure ends the test if a request has failed, or the writer has lost its connection.
