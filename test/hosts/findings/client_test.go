@@ -2,26 +2,24 @@ package findings
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // connect opens n sessions with the server, all from one address.
-func (s *scene) connect(t *testing.T, n int) {
-	t.Helper()
-	for range n {
-		conn, _ := s.Connect(t, []*testbed.Host{s.h})
-		s.clients = append(s.clients, conn)
-	}
-	for i, conn := range s.clients {
-		eventually(t, fmt.Sprintf("session %d", i), func() error {
-			_, _, err := conn.Exists("/")
-			return err
-		})
+func connect(n int) action {
+	return func(t *testing.T, s *scene) {
+		for range n {
+			conn, _ := s.Connect(t, []*testbed.Host{s.h})
+			s.clients = append(s.clients, conn)
+		}
+		for _, conn := range s.clients {
+			hostclient.Children(t, conn, "/zookeeper")
+		}
 	}
 }
 
@@ -31,12 +29,7 @@ func (s *scene) load(t *testing.T, n int, hosts ...*testbed.Host) {
 	conn, _ := s.Connect(t, hosts)
 	s.clients = append(s.clients, conn)
 	const path = "/load"
-	eventually(t, "the first write", func() error {
-		if _, err := conn.Create(path, nil, 0, zk.WorldACL(zk.PermAll)); !errors.Is(err, zk.ErrNodeExists) {
-			return err
-		}
-		return nil
-	})
+	hostclient.Create(t, conn, path, nil)
 	for range n {
 		go func() {
 			for {
@@ -49,9 +42,8 @@ func (s *scene) load(t *testing.T, n int, hosts ...*testbed.Host) {
 }
 
 // disconnect closes all sessions.
-func (s *scene) disconnect() {
+func disconnect(_ *testing.T, s *scene) {
 	for _, conn := range s.clients {
 		conn.Close()
 	}
-	s.clients = nil
 }

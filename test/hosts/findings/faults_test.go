@@ -12,9 +12,9 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/pkg/doctor"
-	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -25,79 +25,43 @@ func faults() []fault {
 
 // downFaults returns the faults that end a server.
 func downFaults() []fault {
+	loseID, mistype := sh(`rm $data/myid`), sh(`sed -i 's/^initLimit=20/initLimit=2O/' $config && grep 2O $config`)
 	return []fault{
-		{code: doctor.ServerStopped, apache: true, cause: func(t *testing.T, s *scene) { s.systemctl(t, "stop") }},
-		{code: doctor.MyIDMissing, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `rm "$1"/myid`, s.data)
-			s.systemctl(t, "restart")
-		}},
-		{code: doctor.MyIDMissing, name: "while it runs", severity: doctor.Warning, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `rm "$1"/myid`, s.data)
-		}},
-		{code: doctor.PortInUse, apache: true, cause: func(t *testing.T, s *scene) {
-			s.systemctl(t, "stop")
-			execIn(t, s.h, `systemd-run -q --unit=other python3 -m http.server 2181
-until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`)
-			s.systemctl(t, "start")
-		}},
-		{code: doctor.ConfigInvalid, always: true, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `sed -i 's/^initLimit=20/initLimit=2O/' "$1" && grep 2O "$1"`, s.config)
-			s.systemctl(t, "restart")
-		}},
-		{code: doctor.ConfigInvalid, name: "while it runs", severity: doctor.Warning, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `sed -i 's/^initLimit=20/initLimit=2O/' "$1" && grep 2O "$1"`, s.config)
-		}},
-		{code: doctor.DataCorrupt, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `truncate -s -100 "$1"/version-2/snapshot.*`, s.data) // as after a power failure
-			s.systemctl(t, "kill", "-s", "KILL")
-		}},
-		{code: doctor.DataCorrupt, name: "an empty epoch file", apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `: >"$1"/version-2/currentEpoch`, s.data)
-			s.systemctl(t, "kill", "-s", "KILL")
-		}},
+		{code: doctor.ServerStopped, apache: true, cause: stop},
+		{code: doctor.MyIDMissing, apache: true, cause: steps(loseID, restart)},
+		{code: doctor.MyIDMissing, name: "while it runs", severity: doctor.Warning, cause: loseID},
+		{code: doctor.PortInUse, apache: true, cause: steps(stop, sh(`systemd-run -q --unit=other python3 -m http.server 2181
+until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
+		{code: doctor.ConfigInvalid, always: true, apache: true, cause: steps(mistype, restart)},
+		{code: doctor.ConfigInvalid, name: "while it runs", severity: doctor.Warning, cause: mistype},
+		{code: doctor.DataCorrupt, apache: true, cause: steps(sh(`truncate -s -100 $data/version-2/snapshot.*`), kill)}, // as after a power failure
+		{code: doctor.DataCorrupt, name: "an empty epoch file", apache: true, cause: steps(sh(`: >$data/version-2/currentEpoch`), kill)},
 		{code: doctor.DiskFull, apache: true, cause: func(t *testing.T, s *scene) {
 			must(t, s.h.FillDisk(t.Context(), "/var/lib"))
 			unit := func() string { return execIn(t, s.h, `systemctl show -p ActiveState,NRestarts "$1"`, s.unit(s.h)) }
 			before := unit()
-			// Apache's server may stop serving and let its process run.
-			serves := func() bool {
-				text, err := fourletter.Ask(t.Context(), s.h.Addr.String()+":2181", fourletter.Srvr)
-				if err == nil {
-					_, err = fourletter.ParseSrvr(text)
-				}
-				return err == nil
-			}
 			eventually(t, "the server to stop", func() error {
 				s.Fill(t, 50, 4000, s.Others(s.h)...)
-				if unit() == before && serves() {
+				// Apache's server may stop serving and let its process run.
+				if _, err := hostclient.Srvr(t.Context(), s.Controller(), s.h.Name+":2181", 5*time.Second); err == nil && unit() == before {
 					return errors.New("it still serves")
 				}
 				return nil
 			})
 		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }},
-		{code: doctor.ServerFailed, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `chown -R root:root "$1" && chmod 700 "$1"`, s.txns)
-			s.systemctl(t, "restart")
-		}, person: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `chown -R zookeeper:zookeeper "$1"`, s.txns)
-		}},
-		{code: doctor.NotAnswering, apache: true, cause: func(t *testing.T, s *scene) { s.systemctl(t, "kill", "-s", "STOP") }},
+		{code: doctor.ServerFailed, apache: true, cause: steps(sh(`chown -R root:root $txns && chmod 700 $txns`), restart),
+			person: sh(`chown -R zookeeper:zookeeper $txns`)},
+		{code: doctor.NotAnswering, apache: true, cause: sh(`systemctl kill -s STOP $unit`)},
 		{code: doctor.HostDown, apache: true, cause: func(t *testing.T, s *scene) { must(t, s.h.Kill(t.Context())) },
 			person: func(t *testing.T, s *scene) { must(t, s.h.Boot(t.Context())) }},
-		{code: doctor.ServerDown, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, "mv /root/.ssh/authorized_keys /root/.ssh/away")
-			s.systemctl(t, "stop")
-		}, person: func(t *testing.T, s *scene) {
-			execIn(t, s.h, "mv /root/.ssh/away /root/.ssh/authorized_keys")
-			s.systemctl(t, "start")
-		}},
+		{code: doctor.ServerDown, apache: true, cause: steps(sh(`mv /root/.ssh/authorized_keys /root/.ssh/away`), stop),
+			person: steps(sh(`mv /root/.ssh/away /root/.ssh/authorized_keys`), start)},
 		{code: doctor.MyIDWrong, cause: func(t *testing.T, s *scene) {
 			id := execIn(t, s.leader, `cat "$1"/myid`, s.data)
 			execIn(t, s.h, `echo "$2" >"$1"/myid`, s.data, id)
-			s.systemctl(t, "restart")
+			restart(t, s)
 		}},
-		{code: doctor.OutOfMemory, cause: func(t *testing.T, s *scene) { s.dropIn(t, "LimitAS=400M") },
-			person: func(t *testing.T, s *scene) { s.dropIn(t, "") }},
+		{code: doctor.OutOfMemory, cause: dropIn("LimitAS=400M"), person: dropIn("")},
 	}
 }
 
@@ -107,7 +71,7 @@ func ensembleFaults() []fault {
 		{code: doctor.NoQuorum, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			for _, h := range []*testbed.Host{s.h, s.leader} {
 				s.h = h
-				s.systemctl(t, "stop")
+				stop(t, s)
 				s.expect(doctor.ServerStopped, doctor.Critical, h)
 			}
 		}},
@@ -115,28 +79,23 @@ func ensembleFaults() []fault {
 			for _, o := range s.Others(s.h) {
 				must(t, s.Cut(t.Context(), s.h.Name, o.Name))
 			}
-		}, person: func(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }},
-		{code: doctor.Outside, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `sed -i '/^server[.]/d' "$1"`, s.config)
-			s.systemctl(t, "restart")
-		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
+		}, person: heal},
+		{code: doctor.Outside, apache: true, cause: steps(sh(`sed -i '/^server[.]/d' $config`), restart), person: copyMembers},
 		{code: doctor.MembersDiffer, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `echo "server.4=$2:2888:3888" >>"$1"`, s.config, s.Operator.Addr.String())
-			s.systemctl(t, "restart")
+			restart(t, s)
 			if s.apache {
 				s.expect(doctor.CutOff, doctor.Error, s.h) // it waits for the fourth server
 			}
-		}, person: func(t *testing.T, s *scene) { s.copyMembers(t) }},
-		{code: doctor.Code(condition.FilesGone), cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `until rm -rf "$1" "$2"; do :; done`, s.data, s.txns)
-		}},
+		}, person: copyMembers},
+		{code: doctor.Code(condition.FilesGone), cause: sh(`until rm -rf $data $txns; do :; done`)},
 		{code: doctor.Code(condition.FilesGone), name: "the open log", cause: func(t *testing.T, s *scene) {
 			s.Fill(t, 1, 1, s.Others(s.h)...)
 			execIn(t, s.h, `until rm "$1"/version-2/log.*; do sleep 0.1; done`, s.txns)
 		}},
-		{code: doctor.Code(condition.KeptOut), cause: func(t *testing.T, s *scene) { s.newHistory(t) }},
+		{code: doctor.Code(condition.KeptOut), cause: newHistory},
 		{code: doctor.Code(condition.ForeignServer), cause: func(t *testing.T, s *scene) {
-			s.newHistory(t)
+			newHistory(t, s)
 			for _, o := range s.Others(s.h) {
 				s.expected = append(s.expected, fmt.Sprintf("%s %s %s:2181", condition.ForeignServer, doctor.Warning, o.Addr))
 			}
@@ -160,14 +119,9 @@ printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '
 			s.Expect(t, 0, "zkctl server stop --config second/zoo.cfg && rm -r second")
 		}},
 		{code: doctor.Code(condition.WaitsForVoters), cause: func(t *testing.T, s *scene) {
-			third := s.Others(s.h, s.leader)[0]
-			for _, h := range s.Servers {
-				execIn(t, h, `systemctl stop "$1"`, s.unit(h))
-			}
-			execIn(t, s.h, `rm -r "$1"/version-2 "$2"/version-2`, s.data, s.txns)
-			for _, h := range []*testbed.Host{s.h, third} {
-				execIn(t, h, `systemctl start --no-block "$1"`, s.unit(h))
-			}
+			s.run(t, `systemctl stop $unit`, s.Servers...)
+			s.run(t, `rm -r $data/version-2 $txns/version-2`, s.h)
+			s.run(t, `systemctl start --no-block $unit`, s.h, s.Others(s.h, s.leader)[0])
 			s.expect(doctor.NoQuorum, doctor.Critical, nil)
 			s.expect(doctor.ServerStopped, doctor.Critical, s.leader)
 			s.expect(doctor.Code(condition.WaitsForVoters), doctor.Critical, s.h)
@@ -178,51 +132,35 @@ printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '
 // diskFaults returns the faults of disks.
 func diskFaults() []fault {
 	return []fault{
-		{code: doctor.DiskFilling, always: true, apache: true, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `fallocate -l $(($(df -B1 --output=avail /var/tmp | tail -n 1) - 150000000)) /var/tmp/dump.sql`)
-		}, person: func(t *testing.T, s *scene) { execIn(t, s.h, "rm /var/tmp/dump.sql") }},
-		{code: doctor.NoPurge, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `systemctl disable --now "$1"-purge.timer`, s.unit(s.h))
-			s.snapshots(t, 8)
-		}, until: func(t *testing.T, s *scene) { execIn(t, s.h, `systemctl is-active "$1"-purge.timer`, s.unit(s.h)) }},
-		{code: doctor.PurgeFails, cause: func(t *testing.T, s *scene) {
-			execIn(t, s.h, `chmod 0 "$2" && ! systemctl start "$1"-purge.service && chmod 700 "$2"`, s.unit(s.h), s.txns)
-		}},
+		{code: doctor.DiskFilling, always: true, apache: true,
+			cause: sh(`fallocate -l $(($(df -B1 --output=avail /var/tmp | tail -n 1) - 150000000)) /var/tmp/dump.sql`), person: sh(`rm /var/tmp/dump.sql`)},
+		{code: doctor.NoPurge, cause: steps(sh(`systemctl disable --now $unit-purge.timer`), eightSnapshots), until: sh(`systemctl is-active $unit-purge.timer`)},
+		{code: doctor.PurgeFails, cause: sh(`chmod 0 $txns && ! systemctl start $unit-purge.service && chmod 700 $txns`)},
 		{code: doctor.SlowSync, cause: func(t *testing.T, s *scene) {
 			s.reinstall(t, map[string]string{s.h.Name: ", config: {fsync.warningthresholdms: 1}"})
 			s.Fill(t, 100, 10000, s.h)
 		}, person: func(t *testing.T, s *scene) { s.reinstall(t, nil) },
 			stays: "it counts the slow syncs of the last hour",
-			until: func(t *testing.T, s *scene) { execIn(t, s.h, `: >"$1"`, s.logFile) }},
+			until: sh(`: >$log`)},
 	}
 }
 
 // loadFaults returns the faults that clients or a slow network cause.
 func loadFaults() []fault {
 	return []fault{
-		{code: doctor.NearConnLimit, apache: true, cause: func(t *testing.T, s *scene) { s.connect(t, 50) },
-			person: func(t *testing.T, s *scene) { s.disconnect() }},
-		{code: doctor.NearFileLimit, cause: func(t *testing.T, s *scene) {
-			s.dropIn(t, "LimitNOFILE=64")
-			s.connect(t, 35)
-		}, person: func(t *testing.T, s *scene) {
-			s.disconnect()
-			s.dropIn(t, "")
-		}},
+		{code: doctor.NearConnLimit, apache: true, cause: connect(50), person: disconnect},
+		{code: doctor.NearFileLimit, cause: steps(dropIn("LimitNOFILE=64"), connect(35)), person: steps(disconnect, dropIn(""))},
 		{code: doctor.LargeData, apache: true, cause: func(t *testing.T, s *scene) {
 			s.Fill(t, 1, 900000, s.h)
 			s.h = s.leader // it measures proposals
-		}, stays: "it is the largest write since the start of the server", until: func(t *testing.T, s *scene) { s.systemctl(t, "restart") }},
+		}, stays: "it is the largest write since the start of the server", until: restart},
 		{code: doctor.RequestsWait, cause: func(t *testing.T, s *scene) {
 			s.load(t, 900, s.leader)
 			for _, o := range s.Others(s.leader) {
 				must(t, s.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 1500 * time.Millisecond}))
 			}
 			s.h = s.leader
-		}, person: func(t *testing.T, s *scene) {
-			s.disconnect()
-			must(t, s.Heal(t.Context()))
-		}},
+		}, person: steps(disconnect, heal)},
 		{code: doctor.Lags, cause: func(t *testing.T, s *scene) {
 			patient := make(map[string]string) // the leader keeps a follower that is some seconds behind
 			for _, h := range s.Servers {
@@ -232,20 +170,16 @@ func loadFaults() []fault {
 			s.leader, s.h = s.Roles(t, inv)
 			s.load(t, 300, s.Others(s.h)...)
 			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{Delay: 4 * time.Second}))
-		}, person: func(t *testing.T, s *scene) {
-			s.disconnect()
-			must(t, s.Heal(t.Context()))
-		}, until: func(t *testing.T, s *scene) { s.reinstall(t, nil) }},
+		}, person: steps(disconnect, heal), until: func(t *testing.T, s *scene) { s.reinstall(t, nil) }},
 	}
 }
 
 // hostFaults returns the faults in the settings of hosts.
 func hostFaults() []fault {
 	return []fault{
-		{code: doctor.ClocksDiffer, apache: true, cause: func(t *testing.T, s *scene) {
-			// The hosts share the clock of one kernel. Only the program that reads it differs.
-			execIn(t, s.h, `printf '#!/bin/sh\nexec /usr/bin/date -d "+1 minute" "$@"\n' >/usr/local/bin/date && chmod 755 /usr/local/bin/date`)
-		}, person: func(t *testing.T, s *scene) { execIn(t, s.h, "rm /usr/local/bin/date") }},
+		// The hosts share the clock of one kernel. Only the program that reads it differs.
+		{code: doctor.ClocksDiffer, apache: true, person: sh(`rm /usr/local/bin/date`),
+			cause: sh(`printf '#!/bin/sh\nexec /usr/bin/date -d "+1 minute" "$@"\n' >/usr/local/bin/date && chmod 755 /usr/local/bin/date`)},
 		{code: doctor.PortOpen, cause: func(t *testing.T, s *scene) {
 			s.reinstall(t, map[string]string{s.h.Name: ", config: {admin.serverAddress: 0.0.0.0}"})
 		}, person: func(t *testing.T, s *scene) { s.inventory(t, nil) }},
@@ -256,15 +190,8 @@ func hostFaults() []fault {
 			harness.CopyIn(t, s.Operator, otherVersion(t), "/root/next", "755")
 			s.Expect(t, 0, "zkctl upgrade --binary next --allow-downgrade --only "+s.h.Name+" -i hosts.yaml --yes")
 		}},
-		{code: doctor.CertExpires, cause: func(t *testing.T, s *scene) {
-			s.OK(t, "tls", "enable", "-i", inv, "--yes")
-			s.shortenCertificate(t, 10*24*time.Hour)
-		}, until: func(t *testing.T, s *scene) { s.OK(t, "tls", "disable", "-i", inv, "--yes") }},
-		{code: doctor.Code(condition.CertificateInvalid), cause: func(t *testing.T, s *scene) {
-			s.OK(t, "tls", "enable", "-i", inv, "--yes")
-			s.leader, s.h = s.Roles(t, inv)
-			s.reissueCertificate(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })
-		}, until: func(t *testing.T, s *scene) { s.OK(t, "tls", "disable", "-i", inv, "--yes") }},
+		{code: doctor.CertExpires, cause: reissue(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(10 * 24 * time.Hour) }), until: disableTLS},
+		{code: doctor.Code(condition.CertificateInvalid), cause: reissue(func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) }), until: disableTLS},
 	}
 }
 
@@ -318,28 +245,24 @@ func otherVersion(t *testing.T) string {
 }
 
 // newHistory lets the other servers begin a new ensemble without data, while this one keeps its history.
-func (s *scene) newHistory(t *testing.T) {
+func newHistory(t *testing.T, s *scene) {
 	t.Helper()
-	for _, h := range s.Servers {
-		execIn(t, h, `systemctl stop "$1"`, s.unit(h))
-	}
+	s.run(t, `systemctl stop $unit`, s.Servers...)
 	others := s.Others(s.h)
-	for _, h := range others {
-		execIn(t, h, `rm -r "$2"/version-2 "$3"/version-2; runuser -u zookeeper -- touch "$2"/initialize; systemctl start --no-block "$1"`, s.unit(h), s.data, s.txns)
-	}
+	s.run(t, `rm -r $data/version-2 $txns/version-2; runuser -u zookeeper -- touch $data/initialize; systemctl start --no-block $unit`, others...)
 	s.Fill(t, 50, 10, others...)
-	s.systemctl(t, "start")
+	start(t, s)
 }
 
 // copyMembers gives a server of Apache ZooKeeper the member list of another one, and restarts it. For zkctl's servers, the
 // suggested commands do that.
-func (s *scene) copyMembers(t *testing.T) {
+func copyMembers(t *testing.T, s *scene) {
 	t.Helper()
 	if !s.apache {
 		return
 	}
 	execIn(t, s.h, `sed -i '/^server[.]/d' "$1" && echo "$2" >>"$1"`, s.config, execIn(t, s.Others(s.h)[0], `grep '^server[.]' "$1"`, s.config))
-	s.systemctl(t, "restart")
+	restart(t, s)
 	s.noFindings(t)
 }
 
@@ -350,12 +273,12 @@ func (s *scene) reinstall(t *testing.T, extra map[string]string) {
 	s.OK(t, "install", "-i", inv, "--yes")
 }
 
-// snapshots writes until the server has n snapshots.
-func (s *scene) snapshots(t *testing.T, n int) {
+// eightSnapshots writes until the server has so many snapshots.
+func eightSnapshots(t *testing.T, s *scene) {
 	t.Helper()
 	eventually(t, "snapshots", func() error {
 		s.Fill(t, 100, 10, s.h)
-		if have := execIn(t, s.h, `ls "$1"/version-2 | grep -c '^snapshot[.]'`, s.data); len(have) == 1 && have < fmt.Sprint(n) {
+		if have := execIn(t, s.h, `ls "$1"/version-2 | grep -c '^snapshot[.]'`, s.data); len(have) == 1 && have < "8" {
 			return fmt.Errorf("there are %s", have)
 		}
 		return nil
@@ -363,18 +286,35 @@ func (s *scene) snapshots(t *testing.T, n int) {
 }
 
 // dropIn changes the unit of the server, as with systemctl edit, and restarts it.
-func (s *scene) dropIn(t *testing.T, setting string) {
-	t.Helper()
-	execIn(t, s.h, `d=/etc/systemd/system/$1.service.d; mkdir -p $d; if [ -n "$2" ]; then printf '[Service]\n%s\n' "$2" >$d/override.conf; else rm -r $d; fi
-systemctl daemon-reload; systemctl restart --no-block "$1"`, s.unit(s.h), setting)
+func dropIn(setting string) action {
+	return steps(sh(`line=`+setting+` d=/etc/systemd/system/$unit.service.d; mkdir -p $d
+if [ -n "$line" ]; then printf '[Service]\n%s\n' $line >$d/override.conf; else rm -r $d; fi; systemctl daemon-reload`), restart)
 }
 
-// systemctl does something to the unit of the server. It does not wait for a server that cannot start.
-func (s *scene) systemctl(t *testing.T, words ...string) {
+// These actions do not wait for a server that cannot start.
+var (
+	start, restart = sh(`systemctl start --no-block $unit`), sh(`systemctl restart --no-block $unit`)
+	stop, kill     = sh(`systemctl stop $unit`), sh(`systemctl kill -s KILL $unit`)
+)
+
+// heal repairs the network.
+func heal(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }
+
+// run runs a script on one host after the other. Its variables say where the server is.
+func (s *scene) run(t *testing.T, script string, hosts ...*testbed.Host) {
 	t.Helper()
-	if words[0] != "stop" && words[0] != "kill" {
-		words = append(words, "--no-block")
+	for _, h := range hosts {
+		execIn(t, h, "config=$1 data=$2 txns=$3 log=$4 unit=$5\n"+script, s.config, s.data, s.txns, s.logFile, s.unit(h))
 	}
-	_, err := s.h.Exec(t.Context(), append(append([]string{"systemctl"}, words...), s.unit(s.h))...)
-	must(t, err)
+}
+
+// sh returns an action that runs a script on the host of the fault.
+func sh(script string) action { return func(t *testing.T, s *scene) { s.run(t, script, s.h) } }
+
+func steps(actions ...action) action {
+	return func(t *testing.T, s *scene) {
+		for _, do := range actions {
+			do(t, s)
+		}
+	}
 }

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -20,6 +21,9 @@ import (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
+// An action changes the hosts or the clients of a scene.
+type action func(*testing.T, *scene)
+
 // A fault is something that goes wrong on the hosts of an ensemble, and what zkctl doctor has to say about it.
 type fault struct {
 	code   doctor.Code
@@ -28,9 +32,9 @@ type fault struct {
 	apache bool   // also visible on servers of Apache ZooKeeper
 
 	// cause makes it happen to scene.h, a follower. It may expect further findings, or another server's.
-	cause func(*testing.T, *scene)
+	cause action
 	// person does what the advice asks for before the commands, such as to free some space.
-	person func(*testing.T, *scene)
+	person action
 
 	severity doctor.Severity // if it is not the usual one of the code
 	whole    bool            // the finding concerns the whole ensemble
@@ -38,7 +42,7 @@ type fault struct {
 	// stays says why the commands cannot end the finding. until does what ends it, or puts back what the cause needed.
 	stays    string
 	decision bool // the advice ends with a choice of the operator, so doctor must offer no command
-	until    func(*testing.T, *scene)
+	until    action
 }
 
 func (f fault) title() string { return strings.TrimSpace(string(f.code) + " " + f.name) }
@@ -76,11 +80,7 @@ func (w *world) play(t *testing.T, f fault) {
 		if f.whole {
 			on = nil
 		}
-		severity := f.severity
-		if severity == "" {
-			severity = f.code.Severity()
-		}
-		s.expect(f.code, severity, on)
+		s.expect(f.code, cmp.Or(f.severity, f.code.Severity()), on)
 	}
 	caused := time.Now()
 	findings := s.await(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -56,13 +57,10 @@ func (w *world) mixedLoad(t *testing.T) *atomic.Int64 {
 	t.Helper()
 	var ops atomic.Int64
 	first, _ := w.Connect(t, w.Servers)
-	eventually(t, "the first znode", func() error {
-		_, err := first.Create("/load", nil, 0, zk.WorldACL(zk.PermAll))
-		return err
-	})
-	stop := make(chan struct{})
+	hostclient.Create(t, first, "/load", nil)
+	quit := make(chan struct{})
 	var ended sync.WaitGroup
-	t.Cleanup(func() { close(stop); ended.Wait() })
+	t.Cleanup(func() { close(quit); ended.Wait() })
 	for i := range sessions {
 		conn, _ := w.Connect(t, w.Servers[i%len(w.Servers):][:1])
 		own := fmt.Sprintf("/load/s%03d", i)
@@ -73,7 +71,7 @@ func (w *world) mixedLoad(t *testing.T) *atomic.Int64 {
 		ended.Go(func() {
 			for {
 				select {
-				case <-stop:
+				case <-quit:
 					return
 				case <-time.After(rand.N(2 * pause)):
 				}

@@ -11,8 +11,8 @@ import (
 // leaderFaults need four servers: the last one is an observer.
 func leaderFaults() []fault {
 	return []fault{
-		{code: doctor.TwoLeaders, cause: formerLeader, person: healed},
-		{code: doctor.OldEpoch, cause: formerLeader, person: healed},
+		{code: doctor.TwoLeaders, cause: formerLeader, person: heal},
+		{code: doctor.OldEpoch, cause: formerLeader, person: heal},
 	}
 }
 
@@ -31,9 +31,6 @@ func formerLeader(t *testing.T, s *scene) {
 	s.expect(doctor.TwoLeaders, doctor.Critical, nil)
 	s.expect(doctor.OldEpoch, doctor.Error, observer)
 }
-
-// healed repairs the network.
-func healed(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }
 
 // TestFormerLeader causes the faults that need an observer.
 func TestFormerLeader(t *testing.T) {
