@@ -3,10 +3,6 @@ package interop
 import (
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,25 +27,15 @@ Client {
 };
 `
 
-// saslOptions returns the options for servers with SASL. A Java server gets the
-// name of the file on its command line, and zkctl in zoo.cfg.
-func saslOptions(t *testing.T, servers int, more map[string]string) (o ensemble.Options, java func() ensemble.Launcher, file string) {
+// loginKey is the key of zoo.cfg, and the system property, that names a JAAS file.
+const loginKey = "java.security.auth.login.config"
+
+// saslSetup returns the setup of servers with SASL, and the flag with which a Java client logs in.
+func saslSetup(t *testing.T) (s setup, login string) {
 	t.Helper()
-	file = filepath.Join(t.TempDir(), "jaas.conf")
-	testutil.Must(t, os.WriteFile(file, []byte(loginFile), 0o600))
-	o = options(servers)
-	o.Config["java.security.auth.login.config"] = file
-	o.Config["authProvider.1"] = "org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
-	o.Config["superUser"] = "root"
-	maps.Copy(o.Config, more)
-	return o, func() ensemble.Launcher {
-		launch := ensemble.Java(t)
-		return func(config string) *exec.Cmd {
-			cmd := launch(config)
-			cmd.Args = slices.Insert(cmd.Args, 1, "-Djava.security.auth.login.config="+file)
-			return cmd
-		}
-	}, file
+	file := testutil.TempFile(t, "jaas.conf", loginFile)
+	s.config = settings{loginKey: file, "authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "superUser": "root"}
+	return s, "-D" + loginKey + "=" + file
 }
 
 // A dialogue is one connection and a transcript of its messages.
@@ -265,11 +251,11 @@ func saslOwner(d *dialogue) {
 }
 
 // play runs a scene with one server and returns the transcript.
-func (s scene) play(t *testing.T, address string) string {
+func (s scene) play(t *testing.T, e *ensemble.Ensemble) string {
 	t.Helper()
 	var b strings.Builder
 	for i, play := range s.dialogues {
-		d := &dialogue{raw: openRaw(t, address, 20*time.Second)}
+		d := &dialogue{raw: openRaw(t, e.Addr(1), 20*time.Second)}
 		play(d)
 		_ = d.conn.Close()
 		fmt.Fprintf(&b, "-- %s %d\n%s\n", s.name, i, strings.Join(d.lines, "\n"))
@@ -282,19 +268,13 @@ func (s scene) play(t *testing.T, address string) string {
 func TestAuthentication(t *testing.T) {
 	for _, s := range scenes() {
 		t.Run(s.name, func(t *testing.T) {
-			o, java, _ := saslOptions(t, 1, s.config)
+			servers, _ := saslSetup(t)
+			maps.Copy(servers.config, s.config)
 			if s.noSASL {
-				delete(o.Config, "java.security.auth.login.config")
-				delete(o.Config, "authProvider.1")
-				java = func() ensemble.Launcher { return ensemble.Java(t) }
+				delete(servers.config, loginKey)
+				delete(servers.config, "authProvider.1")
 			}
-			ours := s.play(t, ensemble.Start(t, o).Addr(1))
-			t.Logf("with ours:\n%s", ours)
-			launch := java()
-			o.Launch = func(int) ensemble.Launcher { return launch }
-			if diff := difference(s.play(t, ensemble.Start(t, o).Addr(1)), ours); diff != "" {
-				t.Errorf("ours differs from Apache's server:\n%s", diff)
-			}
+			servers.likeApache(t, 1, s.play)
 		})
 	}
 }

@@ -14,14 +14,8 @@ import (
 // (ZOOKEEPER-2623).
 func TestCheckOutsideMulti(t *testing.T) {
 	const java = 1
-	k := newKinds(t, []kind{apache, ours, ours})
-	e := k.start(t)
-	if e.WaitLeader() == java {
-		e.Kill(java)
-		e.WaitLeader(java)
-		e.Restart(java)
-	}
-	e.WaitAll()
+	e := newKinds(t, []kind{apache, ours, ours}).start(t)
+	lead(t, e, 2, 3)
 	r := openRaw(t, e.Addr(java), 20*time.Second)
 	r.send(1, proto.OpCheck, jute.AppendInt(jute.AppendString(nil, "/common"), -1))
 	if a := r.receive(); a.Err != proto.ErrUnimplemented {
@@ -30,7 +24,6 @@ func TestCheckOutsideMulti(t *testing.T) {
 	r.call(2, proto.OpCreate, createBody("/after", nil, 0))
 	e.KillAll()
 	e.RestartAll()
-	e.WaitAll()
 	for sid := 1; sid <= 3; sid++ {
 		c := openRaw(t, e.Addr(sid), 20*time.Second)
 		c.call(1, proto.OpSync, jute.AppendString(nil, "/"))

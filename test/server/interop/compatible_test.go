@@ -56,9 +56,7 @@ func wantAnswersOf34(t *testing.T, who, address string) {
 func TestCompatibleWith34(t *testing.T) {
 	t.Parallel()
 	k := newKinds(t, []kind{ours}, apache34)
-	o := k.options(0)
-	o.Config["compatibleWith"], o.Config["snapshot.compression.method"] = ensemble.Line34, "gz"
-	e := ensemble.Start(t, o)
+	e := k.prepare(t, settings{"compatibleWith": ensemble.Line34, "snapshot.compression.method": "gz"})
 	e.RestartAll()
 	r := openRaw(t, e.Addr(1), rawTimeout)
 	const znodes = 150 // more than snapCount
@@ -100,8 +98,7 @@ func TestCompatibleWith34(t *testing.T) {
 func TestLeaderSpares34Follower(t *testing.T) {
 	t.Parallel()
 	k := newKinds(t, []kind{ours, ours, ours}, apache34)
-	e := ensemble.Start(t, k.options(0))
-	removeRelays(t, e)
+	e := k.prepare(t, nil)
 	e.RestartAll()
 	openRaw(t, e.Addr(1), rawTimeout).call(1, proto.OpCloseSession, nil)
 	e.WaitLevel()

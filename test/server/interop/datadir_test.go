@@ -68,22 +68,18 @@ type directories struct {
 func newDirectories(t *testing.T, line kind, method string) *directories {
 	t.Helper()
 	d := &directories{t: t, dynamic: !before(line.version(), 5)}
-	of := []kind{line}
-	if !d.dynamic {
-		of = []kind{line, line}
-	}
-	d.k = newKinds(t, of, ours)
-	o := d.k.options(0)
 	if d.dynamic {
+		d.k = newKinds(t, []kind{line}, ours)
+		o := d.k.options(0)
 		o.Direct = true
 		o.Config["standaloneEnabled"], o.Config["reconfigEnabled"], o.Config["skipACL"] = "false", "true", "yes"
-	}
-	if method != "" {
-		o.Config["snapshot.compression.method"] = method
-	}
-	d.e = ensemble.Start(t, o)
-	if !d.dynamic {
-		removeRelays(t, d.e)
+		if method != "" {
+			o.Config["snapshot.compression.method"] = method
+		}
+		d.e = ensemble.Start(t, o)
+	} else {
+		d.k = newKinds(t, []kind{line, line}, ours)
+		d.e = d.k.prepare(t, nil)
 	}
 	d.e.RestartAll()
 	createCommonZnodes(t, dial(t, d.e.Addr(1)), d.dynamic)

@@ -140,9 +140,7 @@ func TestManySnapshots(t *testing.T) {
 // A follower that missed more than the leader keeps in memory gets a snapshot,
 // and so does one whose disk was emptied.
 func TestFollowerFarBehind(t *testing.T) {
-	o := options(3)
-	o.Config["snapCount"], o.Config["commitLogCount"] = "200", "100"
-	e := ensemble.Start(t, o)
+	e := setup{config: settings{"snapCount": "200", "commitLogCount": "100"}}.start(t, ours, ours, ours)
 	e.WaitLeader()
 	behind := e.Follower()
 	observed := dial(t, e.Addr(behind))

@@ -46,7 +46,6 @@ func TestLaterEpoch(t *testing.T) {
 		on(2, "rejoin", "--force")
 		on(3, "rejoin", "--force")
 		e.RestartAll()
-		e.WaitAll()
 		grows("/forced" + string(rune('a'+len(flags))))
 		stop()
 	}
@@ -55,7 +54,6 @@ func TestLaterEpoch(t *testing.T) {
 		on(sid, "restore", "--history", "7", snapshot)
 	}
 	e.RestartAll()
-	e.WaitAll()
 	grows("/restored")
 	stop()
 
@@ -65,7 +63,6 @@ func TestLaterEpoch(t *testing.T) {
 	k.set(2, apache)
 	k.set(3, apache)
 	e.RestartAll()
-	e.WaitAll()
 	grows("/restored")
 	sameTrees(t, e)
 }

@@ -151,17 +151,6 @@ func wantErr(t *testing.T, what string, err, want error) {
 	}
 }
 
-// both runs a test with one server and with three.
-func both(t *testing.T, test func(t *testing.T, e *ensemble.Ensemble)) {
-	for name, servers := range map[string]int{"standalone": 1, "ensemble": 3} {
-		t.Run(name, func(t *testing.T) {
-			o := options(servers)
-			o.Config["extendedTypesEnabled"] = "true"
-			test(t, ensemble.Start(t, o))
-		})
-	}
-}
-
 func TestGoOperations(t *testing.T) {
 	both(t, func(t *testing.T, e *ensemble.Ensemble) {
 		c := dial(t, e.Addr(1))

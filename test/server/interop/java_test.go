@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -41,12 +40,6 @@ func TestJavaClient(t *testing.T) {
 	javaClient(t, "JavaClient").compare(t)
 }
 
-// cClient compiles the C client program.
-func cClient(t *testing.T) program {
-	t.Helper()
-	return compileC(t, "client.c")
-}
-
 // compileC compiles a program for Apache's C library.
 func compileC(t *testing.T, source string) program {
 	t.Helper()
@@ -56,42 +49,24 @@ func compileC(t *testing.T, source string) program {
 	return program{name: "the C client", args: []string{binary}}
 }
 
-func TestCClient(t *testing.T) { cClient(t).compare(t) }
+func TestCClient(t *testing.T) { compileC(t, "client.c").compare(t) }
 
 // zkCli.sh runs each line separately. Times, zxids and log messages are masked.
 func TestZkCli(t *testing.T) {
-	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
-	commands := testutil.ReadFile(t, "testdata/zkcli.txt")
-	play := func(t *testing.T, o ensemble.Options) string {
-		e := ensemble.Start(t, o)
-		first := zkCli(t, script, e.ConnectString(), commands)
-		roll(e)()
-		return first + "-- after other servers took over\n" + zkCli(t, script, e.ConnectString(), []byte("ls -R /\nget /a\nquit\n"))
-	}
-	likeApache(t, play)
-}
-
-// likeApache compares the transcripts of a standalone Apache server and of our ensemble.
-func likeApache(t *testing.T, play func(*testing.T, ensemble.Options) string) {
-	var want, got string
-	t.Run("apache", func(t *testing.T) {
-		o, java := options(1), ensemble.Java(t)
-		o.Launch = func(int) ensemble.Launcher { return java }
-		want = play(t, o)
+	commands := string(testutil.ReadFile(t, "testdata/zkcli.txt"))
+	setup{}.likeApache(t, 3, func(t *testing.T, e *ensemble.Ensemble) string {
+		first := zkCli(t, e, commands)
+		roll(e)
+		return first + "-- after other servers took over\n" + zkCli(t, e, "ls -R /\nget /a\nquit\n")
 	})
-	t.Run("ensemble", func(t *testing.T) { got = play(t, options(3)) })
-	t.Logf("transcript with ours:\n%s", got)
-	if want != "" && got != want {
-		t.Errorf("ours differs from Apache's server:\n%s", difference(want, got))
-	}
 }
 
-func zkCli(t *testing.T, script, servers string, commands []byte, flags ...string) string {
+func zkCli(t *testing.T, e *ensemble.Ensemble, commands string, flags ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, script, "-server", servers)
-	cmd.Stdin = bytes.NewReader(commands)
+	cmd := exec.CommandContext(ctx, need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages), "-server", e.ConnectString())
+	cmd.Stdin = strings.NewReader(commands)
 	cmd.Env = append(os.Environ(), "ZOO_LOG_DIR="+t.TempDir(), "JVMFLAGS=-Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "+strings.Join(flags, " "))
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {

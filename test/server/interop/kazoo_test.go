@@ -11,13 +11,14 @@ const (
 	python        = "/usr/bin/python3" // Debian's Python can import Debian's packages
 )
 
-func needKazoo(t *testing.T) {
+// kazoo returns the program testdata/kazoo_NAME.py.
+func kazoo(t *testing.T, name string) program {
 	t.Helper()
 	need.Python(t, "kazoo", kazooPackages)
+	return program{name: "kazoo", args: []string{python, "testdata/kazoo_" + name + ".py"}}
 }
 
 func TestKazoo(t *testing.T) {
-	needKazoo(t)
-	t.Run("operations", program{name: "kazoo", args: []string{python, "testdata/kazoo_operations.py"}}.compare)
-	t.Run("recipes", program{name: "kazoo recipes", args: []string{python, "testdata/kazoo_recipes.py"}}.compare)
+	t.Run("operations", kazoo(t, "operations").compare)
+	t.Run("recipes", kazoo(t, "recipes").compare)
 }

@@ -42,12 +42,6 @@ func steadyJava(t *testing.T) []program {
 	return []program{{name: "Java", args: append(slices.Clip(p.args), "java")}, {name: "Curator", args: append(slices.Clip(p.args), "curator")}}
 }
 
-func steadyKazoo(t *testing.T) program {
-	t.Helper()
-	needKazoo(t)
-	return program{name: "kazoo", args: []string{python, "testdata/kazoo_steady.py"}}
-}
-
 func startSteady(t *testing.T, p program, servers string) steadyClient {
 	t.Helper()
 	stderr, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
@@ -182,7 +176,7 @@ const longHold = "15000"
 // No client notices that the leader moves, and only its own clients notice that
 // it is killed.
 func TestClientsStayConnected(t *testing.T) {
-	programs := append(steadyJava(t), steadyKazoo(t), compileC(t, "steady.c"))
+	programs := append(steadyJava(t), kazoo(t, "steady"), compileC(t, "steady.c"))
 	moves, hold := 6, longHold
 	if *leaderMoves > 0 {
 		moves, hold = *leaderMoves, ""
@@ -230,11 +224,10 @@ func TestClientsAreDroppedWithoutHoldTime(t *testing.T) {
 func TestClientsStayConnectedBesideApache(t *testing.T) {
 	sample.Omit(t)
 	const java = 3 // it wins an election unless another server has more transactions
-	programs := []program{steadyKazoo(t), compileC(t, "steady.c")}
-	o, launchers := holding(longHold), []ensemble.Launcher{ours.launcher(t), ours.launcher(t), apache.launcher(t)}
-	o.Launch, o.Idle = func(sid int) ensemble.Launcher { return launchers[sid-1] }, true
-	e := ensemble.Start(t, o)
-	removeRelays(t, e)
+	programs := []program{kazoo(t, "steady"), compileC(t, "steady.c")}
+	o := holding(longHold)
+	o.Launch = launch(t, ours, ours, apache)
+	e := withoutRelays(t, o)
 	e.RestartAll()
 	c := newCrowd(t, e, programs...)
 	restart := func(sid int) { e.Restart(sid); e.WaitAll() }

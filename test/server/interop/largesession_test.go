@@ -26,11 +26,7 @@ func TestLargeSessionEnds(t *testing.T) {
 	for i, of := range [][]kind{{apache34, apache39, ours}, {ours, ours, ours}, {apache, apache, ours}} {
 		t.Run(fmt.Sprint(of), func(t *testing.T) {
 			sample.Case(t, i == 0)
-			k := newKinds(t, of)
-			o := k.options(0)
-			o.Config["snapCount"], o.Config["syncLimit"] = "1000000", "50"
-			e := ensemble.Start(t, o)
-			removeRelays(t, e)
+			e := newKinds(t, of).prepare(t, settings{"snapCount": "1000000", "syncLimit": "50"})
 			e.RestartAll()
 			for leader := e.WaitLeader(); leader != 3; leader = e.WaitLeader() {
 				openClient(t, e.Addr(3)).Leave() // after a transaction, all have the same zxid, and the highest id leads next

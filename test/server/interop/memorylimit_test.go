@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"os/exec"
 	"slices"
 	"testing"
 
@@ -14,22 +13,16 @@ import (
 // Each client writes until the server refuses it for lack of memory, and must keep its connection and its session.
 func TestMemoryLimit(t *testing.T) {
 	for name, prepare := range map[string]func(*testing.T) program{
-		"Java": func(t *testing.T) program { return javaClient(t, "FullClient") },
-		"C":    func(t *testing.T) program { return compileC(t, "full.c") },
-		"kazoo": func(t *testing.T) program {
-			needKazoo(t)
-			return program{args: []string{python, "testdata/kazoo_full.py"}}
-		},
+		"Java":  func(t *testing.T) program { return javaClient(t, "FullClient") },
+		"C":     func(t *testing.T) program { return compileC(t, "full.c") },
+		"kazoo": func(t *testing.T) program { return kazoo(t, "full") },
 	} {
 		t.Run(name, func(t *testing.T) {
-			args := prepare(t).args
-			o := options(1)
-			o.Config["memoryLimitInMb"], o.Config["forceSync"] = "64", "no"
-			e := ensemble.Start(t, o)
+			p := prepare(t)
+			e := setup{config: settings{"memoryLimitInMb": "64", "forceSync": "no"}}.start(t, ours)
 			c := openClient(t, e.Addr(1))
-			out, err := exec.CommandContext(t.Context(), args[0], append(args[1:], e.Addr(1))...).Output()
-			if want := "create -1\nmulti -1\nsession kept\n"; err != nil || string(out) != want {
-				t.Fatalf("%v:\n%swant:\n%s", err, out, want)
+			if out, want := p.output(t, e.Addr(1)), "create -1\nmulti -1\nsession kept\n"; out != want {
+				t.Fatalf("got:\n%swant:\n%s", out, want)
 			}
 			reported := func(code condition.Code) bool {
 				return slices.ContainsFunc(e.Status(1).Conditions, func(c condition.Condition) bool { return c.Code == code })

@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,10 +23,11 @@ import (
 type kind string
 
 const (
-	ours     kind = "zkctl"
-	apache   kind = "Apache's 3.8" // Debian's
-	apache34 kind = "Apache's " + ensemble.Line34
-	apache39 kind = "Apache's " + ensemble.Line39
+	ours      kind = "zkctl"
+	apache    kind = "Apache's 3.8" // Debian's
+	apache34  kind = "Apache's " + ensemble.Line34
+	apache39  kind = "Apache's " + ensemble.Line39
+	reference kind = "Apache's " + ensemble.Reference // for tests that compare answers exactly
 )
 
 // version returns the start of the version that an Apache server reports, or ""
@@ -51,9 +53,16 @@ func (k kind) launcher(t *testing.T) ensemble.Launcher {
 	}
 	return func(config string) *exec.Cmd {
 		removeEmptyLogs(t, filepath.Join(filepath.Dir(config), "zkdatalog", "version-2"))
-		return start(config)
+		cmd := start(config)
+		for _, line := range onlyProperties.FindAllString(string(testutil.ReadFile(t, config)), -1) {
+			cmd.Args = slices.Insert(cmd.Args, 1, "-D"+strings.Replace(line, "multiAddress.", "zookeeper.multiAddress.", 1))
+		}
+		return cmd
 	}
 }
+
+// onlyProperties matches the lines of zoo.cfg that Apache's server also needs on its command line.
+var onlyProperties = regexp.MustCompile(`(?m)^(java\.security\.auth\.login\.config|multiAddress\.enabled)=.*`)
 
 // removeEmptyLogs removes log files without a header, as operators have to do.
 // Apache's server leaves such a file if it is killed while it creates it, and
@@ -96,6 +105,11 @@ func newKinds(t *testing.T, of []kind, spare ...kind) *kinds {
 	return k
 }
 
+// launcher starts a server as the kind that it has at that time.
+func (k *kinds) launcher(sid int) ensemble.Launcher {
+	return func(config string) *exec.Cmd { return k.launch[k.of(sid)](config) }
+}
+
 // has34 reports whether any server is of the line 3.4.
 func (k *kinds) has34() bool {
 	for sid := range k.kind {
@@ -116,18 +130,22 @@ func (k *kinds) options(observers int) ensemble.Options {
 	o.Observers = observers
 	delete(o.Config, "fastFailover") // the default must work beside Apache's servers
 	o.Config["snapCount"], o.Config["extendedTypesEnabled"], o.Config["initLimit"] = "100", "true", "25"
-	o.Launch = func(sid int) ensemble.Launcher {
-		return func(config string) *exec.Cmd { return k.launch[k.of(sid)](config) }
-	}
-	o.Idle = true
+	o.Launch, o.Idle = k.launcher, true
 	return o
 }
 
-// start starts servers that connect to each other without relays.
+// prepare writes the files of servers that connect to each other without relays. It does not start them.
+func (k *kinds) prepare(t *testing.T, config settings) *ensemble.Ensemble {
+	t.Helper()
+	o := k.options(0)
+	maps.Copy(o.Config, config)
+	return withoutRelays(t, o)
+}
+
+// start starts such servers, and creates the znodes that tests need.
 func (k *kinds) start(t *testing.T) *ensemble.Ensemble {
 	t.Helper()
-	e := ensemble.Start(t, k.options(0))
-	removeRelays(t, e)
+	e := k.prepare(t, nil)
 	e.RestartAll()
 	createCommonZnodes(t, dial(t, e.Addr(1)), !k.has34())
 	return e
@@ -171,15 +189,28 @@ func createCommonZnodes(t *testing.T, c *goClient, all bool) {
 	c.sync()
 }
 
-// removeRelays removes the relays from every zoo.cfg, so that all servers have
-// the same one, as in a real migration. A server that is not running then
+// withoutRelays prepares servers, and removes the relays from every zoo.cfg. All
+// then have the same one, as in a real migration, and a server that is not running
 // refuses connections. A relay would accept and close them: the learner would
 // look for a leader again, and Apache's leader would wait for it for initLimit.
-func removeRelays(t *testing.T, e *ensemble.Ensemble) {
+func withoutRelays(t *testing.T, o ensemble.Options) *ensemble.Ensemble {
 	t.Helper()
-	relays := regexp.MustCompile(`(?m)^(server\.(\d)=127\.\d+\.\d+)\.\d+:`)
+	o.Idle = true
+	e := ensemble.Start(t, o)
+	replaceInAll(t, e, `(?m)^(server\.(\d)=127\.\d+\.\d+)\.\d+:`, "$1.$2:")
+	return e
+}
+
+// replaceIn replaces the matches of a pattern in a server's zoo.cfg.
+func replaceIn(t *testing.T, e *ensemble.Ensemble, sid int, pattern, by string) {
+	t.Helper()
+	testutil.EditFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), func(cfg string) string { return regexp.MustCompile(pattern).ReplaceAllString(cfg, by) })
+}
+
+func replaceInAll(t *testing.T, e *ensemble.Ensemble, pattern, by string) {
+	t.Helper()
 	for sid := 1; sid <= e.Len(); sid++ {
-		rewrite(t, e, sid, func(cfg string) string { return relays.ReplaceAllString(cfg, "$1.$2:") })
+		replaceIn(t, e, sid, pattern, by)
 	}
 }
 

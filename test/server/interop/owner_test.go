@@ -12,16 +12,10 @@ import (
 // A follower joins an Apache leader a second time. A connection that reads afterwards can write, too.
 func TestWriteAfterRejoiningApache(t *testing.T) {
 	const java = 3
-	o, launchers := holding(longHold), []ensemble.Launcher{ours.launcher(t), ours.launcher(t), apache.launcher(t)}
-	o.Launch = func(sid int) ensemble.Launcher { return launchers[sid-1] }
+	o := holding(longHold)
+	o.Launch = launch(t, ours, ours, apache)
 	e := ensemble.Start(t, o)
-	ensemble.Eventually(t, "Apache's server to lead", func() bool {
-		leader := e.WaitLeader()
-		if leader != java {
-			crashLeader(e, leader)
-		}
-		return leader == java
-	})
+	lead(t, e, java)
 	c := gozk.Client{Timeout: 40 * time.Second}.Dial(t, e.Addr(1))
 	reads := func() bool { _, _, err := c.Exists("/"); return err == nil }
 	terms := func() int { return strings.Count(e.Log(1), "serving clients") }

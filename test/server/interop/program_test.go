@@ -2,14 +2,13 @@ package interop
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,60 +25,46 @@ const patience = 2 * time.Minute
 // argument and prints a transcript. When it prints "CUE failover", it waits for
 // a line while the test kills servers. Every program does this.
 type program struct {
-	name string
-	args []string
-	// env is added to the test's own environment.
-	env []string
-	// system has system properties for the servers, each as name=value.
-	system []string
-	// config has further keys of zoo.cfg for everywhere.
-	config map[string]string
+	name  string
+	args  []string
+	setup // of its servers
 }
 
-// run is like try, but fails the test if the program fails.
-func (p program) run(t *testing.T, servers string, cue func()) string {
-	t.Helper()
-	transcript, err := p.try(t, servers, cue)
-	testutil.Must(t, err)
-	return transcript
-}
-
-// try runs the program with these servers. It returns the output without cues,
-// and an error if the program failed.
-func (p program) try(t *testing.T, servers string, cue func()) (string, error) {
-	t.Helper()
+// command returns the command that runs the program with further arguments. It may take as long as patience.
+func (p program) command(t *testing.T, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, p.args[0], append(p.args[1:], servers)...)
-	cmd.Env = append(os.Environ(), p.env...)
-	var stderr bytes.Buffer
+	t.Cleanup(cancel)
+	return exec.CommandContext(ctx, p.args[0], slices.Concat(p.args[1:], args)...)
+}
+
+// output runs a program without cues, which must succeed, and returns its output.
+func (p program) output(t *testing.T, args ...string) string {
+	t.Helper()
+	return string(testutil.Output(t, p.command(t, args...)))
+}
+
+// run runs the program with these servers, and returns the output without cues.
+func (p program) run(t *testing.T, e *ensemble.Ensemble, cue func(*os.Process)) string {
+	t.Helper()
+	cmd := p.command(t, e.ConnectString())
+	var transcript, stderr strings.Builder
 	cmd.Stderr = &stderr
 	in, out := testutil.StartPiped(t, cmd)
 	cued := false
-	transcript := follow(out, in, func() {
-		cued = true
-		cue()
-	})
-	if err := cmd.Wait(); err != nil {
-		return transcript, fmt.Errorf("%s: %w\n%s\nstderr:\n%s", p.name, err, transcript, tail(stderr.String(), 60))
-	}
-	if !cued {
-		return transcript, fmt.Errorf("%s ended without asking for servers to be killed\nstderr:\n%s", p.name, stderr.String())
-	}
-	return transcript, nil
-}
-
-// follow reads the output of a program and executes its cues.
-func follow(out io.Reader, in io.Writer, cue func()) string {
-	var transcript strings.Builder
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
-		if lines.Text() == "CUE failover" {
-			cue()
-			_, _ = io.WriteString(in, "done\n") // if the program has ended, Wait reports it
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if lines.Text() != "CUE failover" {
+			transcript.WriteString(lines.Text() + "\n")
 			continue
 		}
-		transcript.WriteString(lines.Text() + "\n")
+		cued = true
+		cue(cmd.Process)
+		_, _ = io.WriteString(in, "done\n") // if the program has ended, Wait reports it
+	}
+	if err := cmd.Wait(); err != nil {
+		t.Fatalf("%s: %v\n%s\nstderr:\n%s", p.name, err, &transcript, tail(stderr.String(), 60))
+	}
+	if !cued {
+		t.Fatalf("%s ended without asking for servers to be killed\nstderr:\n%s", p.name, &stderr)
 	}
 	return transcript.String()
 }
@@ -89,120 +74,39 @@ func tail(s string, n int) string {
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
-// options returns the server options for client programs. Sessions last longer
-// than the faults that the tests cause.
-func options(servers int) ensemble.Options {
-	return ensemble.Options{Servers: servers, Config: ensemble.Steady(map[string]string{"maxSessionTimeout": "40000"})}
+// roll kills and restarts each server in turn. So every client has to move to
+// another server, and there is a new leader at least once.
+func roll(e *ensemble.Ensemble) {
+	for sid := 1; sid <= e.Len(); sid++ {
+		e.Kill(sid)
+		if e.Len() > 1 {
+			e.WaitLeader()
+		}
+		e.Restart(sid)
+		e.WaitAll()
+	}
 }
 
-// roll returns a function that kills and restarts each server in turn. So every
-// client has to move to another server, and there is a new leader at least
-// once.
-func roll(e *ensemble.Ensemble) func() {
-	return func() {
-		for sid := 1; sid <= e.Len(); sid++ {
-			e.Kill(sid)
-			if e.Len() > 1 {
-				e.WaitLeader()
-			}
-			e.Restart(sid)
-			e.WaitAll()
+// play runs the program, and rolls the servers at its cue.
+//
+// A standalone Apache server listens before it has loaded its database, and never answers
+// a client that connects then ("zkDb is null" in its log). So the program is paused meanwhile.
+func (p program) play(t *testing.T, e *ensemble.Ensemble) string {
+	t.Helper()
+	return p.run(t, e, func(client *os.Process) {
+		if e.Len() == 1 && !strings.Contains(e.Status(1).Version, "zkctl") {
+			testutil.Must(t, client.Signal(syscall.SIGSTOP))
+			defer func() { testutil.Must(t, client.Signal(syscall.SIGCONT)) }()
 		}
-	}
+		roll(e)
+	})
 }
 
 // compare runs the program with one zkctl server, with three of them, and with
 // Apache's server, and compares the transcripts.
 func (p program) compare(t *testing.T) {
-	t.Helper()
-	ours := make(map[string]string)
-	for name, servers := range map[string]int{"standalone": 1, "ensemble": 3} {
-		t.Run(name, func(t *testing.T) {
-			o := options(servers)
-			o.Launch = p.launch(ensemble.Zkctl(t))
-			e := ensemble.Start(t, o)
-			ours[name] = p.run(t, e.ConnectString(), roll(e))
-		})
-	}
-	if t.Failed() {
-		return
-	}
-	if diff := difference(ours["standalone"], ours["ensemble"]); diff != "" {
-		t.Errorf("three servers of ours differ from one:\n%s", diff)
-	}
-	t.Run("apache", func(t *testing.T) { p.compareApache(t, ours["standalone"]) })
-}
-
-// launch passes the program's system properties to the servers: to Apache's on
-// the command line, and to zkctl in the environment variables that zkServer.sh
-// reads.
-func (p program) launch(server ensemble.Launcher) func(sid int) ensemble.Launcher {
-	return func(int) ensemble.Launcher {
-		return func(config string) *exec.Cmd {
-			cmd := server(config)
-			flags := make([]string, 0, len(p.system))
-			for _, property := range p.system {
-				flags = append(flags, "-D"+property)
-			}
-			if cmd.Args[0] == "java" {
-				cmd.Args = slices.Insert(cmd.Args, 1, flags...)
-			} else if len(flags) > 0 {
-				cmd.Env = append(cmd.Environ(), "SERVER_JVMFLAGS="+strings.Join(flags, " "))
-			}
-			return cmd
-		}
-	}
-}
-
-// apacheTries is the number of attempts with Apache's server. After a restart,
-// it may never answer a client that connects before its database is loaded
-// ("zkDb is null" in its log), and this client's session is lost. This is not
-// related to zkctl. So in the last attempt, the server is not killed, which
-// does not change the program's output. A real difference appears in every
-// attempt.
-const apacheTries = 3
-
-func (p program) compareApache(t *testing.T, ours string) {
-	t.Helper()
-	java := ensemble.Java(t)
-	for try := 1; ; try++ {
-		o := options(1)
-		o.Launch = p.launch(java)
-		e := ensemble.Start(t, o)
-		cue := roll(e)
-		if try == apacheTries {
-			cue = func() {}
-		}
-		theirs, err := p.try(t, e.ConnectString(), cue)
-		diff := difference(theirs, ours)
-		switch {
-		case err == nil && diff == "":
-			t.Logf("the same transcript with Apache's server:\n%s", theirs)
-			return
-		case try == apacheTries:
-			t.Fatalf("%d times another transcript with Apache's server: %v\n%s", try, err, diff)
-		}
-		t.Logf("another transcript with Apache's server, which is asked again: %v\n%s", err, diff)
-	}
-}
-
-// difference returns the lines from the first difference on.
-func difference(want, got string) string {
-	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
-	var b strings.Builder
-	for i := range max(len(w), len(g)) {
-		var wl, gl string
-		if i < len(w) {
-			wl = w[i]
-		}
-		if i < len(g) {
-			gl = g[i]
-		}
-		if wl != gl {
-			b.WriteString("- " + wl + "\n+ " + gl + "\n")
-		}
-	}
-	return b.String()
+	c := comparison{play: p.play}
+	p.everywhere(t, c.with)
 }
 
 // crashLeader kills the leader, and starts it again when another server leads.
@@ -211,4 +115,19 @@ func crashLeader(e *ensemble.Ensemble, leader int) {
 	e.WaitLeader(leader)
 	e.Restart(leader)
 	e.WaitAll()
+}
+
+// lead restarts leaders until one of the given servers leads, and returns its sid.
+func lead(t *testing.T, e *ensemble.Ensemble, sids ...int) int {
+	t.Helper()
+	for range 50 {
+		leader := e.WaitLeader()
+		if slices.Contains(sids, leader) {
+			e.WaitAll()
+			return leader
+		}
+		crashLeader(e, leader)
+	}
+	t.Fatalf("none of the servers %v wins an election", sids)
+	return 0
 }

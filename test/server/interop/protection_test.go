@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"net"
 	"strings"
 	"testing"
@@ -64,19 +63,7 @@ func protections() []protection {
 func TestProtection(t *testing.T) {
 	for _, p := range protections() {
 		t.Run(strings.ReplaceAll(p.name, " ", "_"), func(t *testing.T) {
-			var want, got string
-			play := func(t *testing.T, launch ensemble.Launcher) string {
-				o := options(1)
-				maps.Copy(o.Config, p.config)
-				o.Launch = func(int) ensemble.Launcher { return launch }
-				return p.play(t, ensemble.Start(t, o).Addr(1))
-			}
-			t.Run("apache", func(t *testing.T) { want = play(t, ensemble.Java(t)) })
-			t.Run("ours", func(t *testing.T) { got = play(t, nil) })
-			t.Log(got)
-			if want != "" && got != want {
-				t.Errorf("ours:\n%s\nApache's server:\n%s", got, want)
-			}
+			setup{config: p.config}.likeApache(t, 1, func(t *testing.T, e *ensemble.Ensemble) string { return p.play(t, e.Addr(1)) })
 		})
 	}
 }

@@ -326,9 +326,7 @@ func TestLargestRequest(t *testing.T) {
 }
 
 func TestMaxClientCnxns(t *testing.T) {
-	o := options(1)
-	o.Config["maxClientCnxns"] = "3"
-	e := ensemble.Start(t, o)
+	e := setup{config: settings{"maxClientCnxns": "3"}}.start(t, ours)
 	var held []*raw
 	for range 3 {
 		// Connections of four-letter words also count, and may not have ended

@@ -2,7 +2,6 @@ package interop
 
 import (
 	"fmt"
-	"regexp"
 	"testing"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -23,13 +22,8 @@ func TestQuorumSASLObserver(t *testing.T) {
 		{"zkctl observes zkctl, dialled", []kind{ours, ours, ours}, 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			keys := saslKeys()
-			keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
-			_, e := prepared(t, keys, tc.of...)
-			line := regexp.MustCompile(fmt.Sprintf(`(?m)^(server\.%d=[^;\n]*?)(:participant)?(;.*)?$`, tc.observer))
-			for sid := 1; sid <= e.Len(); sid++ {
-				rewrite(t, e, sid, func(cfg string) string { return line.ReplaceAllString(cfg, "$1:observer$3") })
-			}
+			_, e := prepared(t, saslKeys(t), tc.of...)
+			replaceInAll(t, e, fmt.Sprintf(`(?m)^(server\.%d=[^;\n]*?)(:participant)?(;.*)?$`, tc.observer), "$1:observer$3")
 			e.RestartAll()
 			if st := e.Status(tc.observer); st.Role != fourletter.ModeObserver {
 				t.Fatalf("server %d is %v", tc.observer, st.Role)

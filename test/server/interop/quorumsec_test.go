@@ -5,10 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -30,50 +26,25 @@ QuorumLearner {
 `
 
 // saslKeys returns the settings that require SASL between servers.
-func saslKeys() map[string]string {
-	return map[string]string{
+func saslKeys(t *testing.T) settings {
+	return settings{
 		"quorum.auth.enableSasl": "true", "quorum.auth.learnerRequireSasl": "true", "quorum.auth.serverRequireSasl": "true",
-		"quorum.cnxn.threads.size": "20",
+		"quorum.cnxn.threads.size": "20", loginKey: writeLogins(t, "secret"),
 	}
 }
 
-// secured starts servers of the given kinds with additional keys in zoo.cfg.
-// Java servers also get the login configuration on their command line.
-func secured(t *testing.T, keys map[string]string, of ...kind) (*kinds, *ensemble.Ensemble) {
+// prepared prepares servers of the given kinds with additional keys in zoo.cfg. It does not start them.
+func prepared(t *testing.T, keys settings, of ...kind) (*kinds, *ensemble.Ensemble) {
 	t.Helper()
-	k, e := prepared(t, keys, of...)
-	e.RestartAll()
-	return k, e
-}
-
-// prepared is like secured, but does not start the servers.
-func prepared(t *testing.T, keys map[string]string, of ...kind) (*kinds, *ensemble.Ensemble) {
-	t.Helper()
-	k := newKinds(t, of, ours, apache)
-	logins := keys["java.security.auth.login.config"]
-	java := k.launch[apache]
-	k.launch[apache] = func(config string) *exec.Cmd {
-		cmd := java(config)
-		if logins != "" {
-			cmd.Args = slices.Insert(cmd.Args, 1, "-Djava.security.auth.login.config="+logins)
-		}
-		return cmd
-	}
-	o := options(len(of))
-	o.Config["initLimit"] = "15"
+	k, o := newKinds(t, of), options(len(of))
+	o.Launch, o.Config["initLimit"] = k.launcher, "15"
 	maps.Copy(o.Config, keys)
-	o.Launch = func(sid int) ensemble.Launcher {
-		return func(config string) *exec.Cmd { return k.launch[k.of(sid)](config) }
-	}
-	o.Idle = true
-	e := ensemble.Start(t, o)
-	removeRelays(t, e)
-	return k, e
+	return k, withoutRelays(t, o)
 }
 
-func writeLogins(t *testing.T, taken, own string) string {
+func writeLogins(t *testing.T, own string) string {
 	t.Helper()
-	return testutil.WriteFile(t, filepath.Join(t.TempDir(), "jaas.conf"), fmt.Sprintf(peerLogins, taken, own), 0o600)
+	return testutil.TempFile(t, "jaas.conf", fmt.Sprintf(peerLogins, "secret", own))
 }
 
 // leadBy makes a server the leader while clients write. First, the third server
@@ -114,45 +85,37 @@ func leadByEach(t *testing.T, k *kinds, e *ensemble.Ensemble) {
 // leader.
 func TestQuorumSASL(t *testing.T) {
 	sample.Omit(t)
-	keys := saslKeys()
-	keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
-	k, e := secured(t, keys, apache, ours, apache)
+	k, e := prepared(t, saslKeys(t), apache, ours, apache)
+	e.RestartAll()
 	leadByEach(t, k, e)
 }
 
 // A server with a wrong password and a server without one cannot join, and the
 // other servers log the reason.
 func TestQuorumSASLRefused(t *testing.T) {
-	for name, change := range map[string]func(t *testing.T, cfg string) string{
-		"wrong password": func(t *testing.T, cfg string) string {
-			return regexp.MustCompile(`(?m)^java.security.auth.login.config=.*$`).ReplaceAllString(cfg, "java.security.auth.login.config="+writeLogins(t, "secret", "wrong"))
-		},
-		"no SASL": func(_ *testing.T, cfg string) string {
-			return regexp.MustCompile(`(?m)^quorum\.auth\..*\n`).ReplaceAllString(cfg, "")
-		},
+	for name, change := range map[string]struct{ pattern, by string }{
+		"wrong password": {loginKey + "=.*", loginKey + "=" + writeLogins(t, "wrong")},
+		"no SASL":        {`(?m)^quorum\.auth\..*\n`, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			keys := saslKeys()
-			keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
-			_, e := secured(t, keys, ours, ours, ours)
-			e.Stop(3)
-			rewrite(t, e, 3, func(cfg string) string { return change(t, cfg) })
-			e.Restart(3)
-			ensemble.Eventually(t, "the refusal in a log", func() bool {
-				return strings.Contains(e.Log(1)+e.Log(2), "it claims to be server 3: SASL authentication failed")
-			})
-			e.WaitLeader(3)
-			if st := e.Status(3); st.State == fourletter.Serving {
-				t.Errorf("server 3 serves: %+v", st)
-			}
+			_, e := prepared(t, saslKeys(t), ours, ours, ours)
+			e.RestartAll()
+			wantRefused(t, e, change.pattern, change.by, "it claims to be server 3: SASL authentication failed")
 		})
 	}
 }
 
-// rewrite changes a server's zoo.cfg.
-func rewrite(t *testing.T, e *ensemble.Ensemble, sid int, change func(string) string) {
+// wantRefused restarts server 3 with a replacement in its zoo.cfg. The others must refuse it, and log the reason.
+func wantRefused(t *testing.T, e *ensemble.Ensemble, pattern, by, reason string) {
 	t.Helper()
-	testutil.EditFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), change)
+	e.Stop(3)
+	replaceIn(t, e, 3, pattern, by)
+	e.Restart(3)
+	ensemble.Eventually(t, reason+" in a log", func() bool { return strings.Contains(e.Log(1)+e.Log(2), reason) })
+	e.WaitLeader(3)
+	if st := e.Status(3); st.State == fourletter.Serving {
+		t.Errorf("server 3 serves: %+v", st)
+	}
 }
 
 // peerKeys returns the settings for TLS between servers, with the files of a
@@ -181,7 +144,7 @@ func certify(t *testing.T, k *keyring, e *ensemble.Ensemble) {
 // Servers join, leave and change roles with TLS enabled.
 func TestReconfigTLS(t *testing.T) {
 	ring := newKeyring(t)
-	o := reconfigOptions(nil)
+	o := reconfigOptions(t, ours)
 	o.Idle = true
 	maps.Copy(o.Config, peerKeys(ring, ".p12"))
 	e := ensemble.Start(t, o)
@@ -230,8 +193,7 @@ func TestQuorumTLS(t *testing.T) {
 	sample.Omit(t)
 	ring := newKeyring(t)
 	keys := peerKeys(ring, ".p12")
-	maps.Copy(keys, saslKeys())
-	keys["java.security.auth.login.config"] = writeLogins(t, "secret", "secret")
+	maps.Copy(keys, saslKeys(t))
 	keys["syncLimit"] = "50" // it also limits the handshake, which is slow in a new JVM
 	k, e := prepared(t, keys, ours, apache, ours)
 	certify(t, ring, e)
@@ -254,20 +216,15 @@ func TestQuorumTLSRollingSwitch(t *testing.T) {
 func rollingSwitch(t *testing.T, of []kind) {
 	ring := newKeyring(t)
 	keys := peerKeys(ring, ".p12")
-	keys["sslQuorum"] = "false"
+	keys["sslQuorum"], keys["portUnification"] = "false", "false"
 	_, e := prepared(t, keys, of...)
 	certify(t, ring, e)
 	e.RestartAll()
 	ws := startWriters(t, e)
-	set := func(key, value string) func(string) string {
-		return func(cfg string) string {
-			return regexp.MustCompile(`(?m)^`+key+`=.*\n`).ReplaceAllString(cfg, "") + key + "=" + value + "\n"
-		}
-	}
-	for _, step := range []func(string) string{set("portUnification", "true"), set("sslQuorum", "true"), set("portUnification", "false")} {
+	for _, step := range [][2]string{{"portUnification", "true"}, {"sslQuorum", "true"}, {"portUnification", "false"}} {
 		for sid := 1; sid <= e.Len(); sid++ {
 			e.Stop(sid)
-			rewrite(t, e, sid, step)
+			replaceIn(t, e, sid, "(?m)^"+step[0]+"=.*", step[0]+"="+step[1])
 			e.Restart(sid)
 			e.WaitServing(sid)
 			ws.wait(t, 5)
@@ -283,29 +240,10 @@ func rollingSwitch(t *testing.T, of []kind) {
 func TestQuorumTLSRefused(t *testing.T) {
 	ring := newKeyring(t)
 	_, e := prepared(t, peerKeys(ring, ".pem"), ours, ours, ours)
-	for sid := 1; sid <= 3; sid++ { // a plain key has no password
-		rewrite(t, e, sid, func(cfg string) string {
-			return regexp.MustCompile(`(?m)^ssl\..*[pP]assword=.*\n`).ReplaceAllString(cfg, "")
-		})
-	}
+	replaceInAll(t, e, `(?m)^ssl\..*[pP]assword=.*\n`, "") // a plain key has no password
 	certify(t, ring, e)
 	e.RestartAll()
-	for want, change := range map[string]func(string) string{
-		"it speaks plainly": func(cfg string) string { return strings.Replace(cfg, "sslQuorum=true", "sslQuorum=false", 1) },
-		"is not of 127.0.0.1 or of its names": func(cfg string) string {
-			return strings.Replace(strings.Replace(cfg, "sslQuorum=false", "sslQuorum=true", 1), ring.path("peer.pem"), ring.path("elsewhere.pem"), 1)
-		},
-	} {
-		e.Stop(3)
-		rewrite(t, e, 3, change)
-		e.Restart(3)
-		ensemble.Eventually(t, want+" in a log", func() bool { return strings.Contains(e.Log(1)+e.Log(2), want) })
-		e.WaitLeader(3)
-		if st := e.Status(3); st.State == fourletter.Serving {
-			t.Errorf("server 3 serves: %+v", st)
-		}
-		rewrite(t, e, 3, func(cfg string) string {
-			return strings.Replace(strings.Replace(cfg, "sslQuorum=false", "sslQuorum=true", 1), ring.path("elsewhere.pem"), ring.path("peer.pem"), 1)
-		})
-	}
+	wantRefused(t, e, "sslQuorum=true", "sslQuorum=false", "it speaks plainly")
+	replaceIn(t, e, 3, "sslQuorum=false", "sslQuorum=true")
+	wantRefused(t, e, `/peer\.pem`, "/elsewhere.pem", "is not of 127.0.0.1 or of its names")
 }

@@ -4,13 +4,11 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/need"
 )
 
 // TestZkCliQuota sets, lists, exceeds and removes quotas with zkCli.sh. The
 // server enforces them.
 func TestZkCliQuota(t *testing.T) {
-	script := need.Program(t, "/usr/share/zookeeper/bin/zkCli.sh", zkCliPackages)
 	const set = "create /q\nsetquota -n 3 /q\nlistquota /q\nsetquota -N 4 /q\nsetquota -B 20 /q\nlistquota /q\n" +
 		"create /q/a 12345\ncreate /q/b 12345\ncreate /q/c 12345\ncreate /q/d 12345\nlistquota /q\n" +
 		"set /q/a 1234567890\nset /q/a 12345678901\nset /q/a 1\nlistquota /q\nstat /q\n" +
@@ -19,14 +17,11 @@ func TestZkCliQuota(t *testing.T) {
 		"delquota -N /q\nlistquota /q\ncreate /q/d 1\ndelquota /q\nlistquota /q\ncreate /q/e 12345678901234567890\n" +
 		"ls -R /zookeeper\nquit\n"
 	const again = "create /r\nsetquota -N 2 /r\ncreate /r/a\ncreate /r/b\nlistquota /r\nls /r\nquit\n"
-	play := func(t *testing.T, o ensemble.Options) string {
-		o.Config["enforceQuota"] = "true"
-		e := ensemble.Start(t, o)
-		first := zkCli(t, script, e.ConnectString(), []byte(set))
-		second := zkCli(t, script, e.ConnectString(), []byte(again))
-		roll(e)()
+	setup{config: settings{"enforceQuota": "true"}}.likeApache(t, 3, func(t *testing.T, e *ensemble.Ensemble) string {
+		first := zkCli(t, e, set)
+		second := zkCli(t, e, again)
+		roll(e)
 		return first + "-- another quota\n" + second + "-- after other servers took over\n" +
-			zkCli(t, script, e.ConnectString(), []byte("listquota /r\ncreate /r/c\nls /r\nquit\n"))
-	}
-	likeApache(t, play)
+			zkCli(t, e, "listquota /r\ncreate /r/c\nls /r\nquit\n")
+	})
 }

@@ -1,12 +1,12 @@
 package interop
 
 import (
+	"os"
 	"testing"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/need"
 )
 
 // Clients that accept read-only mode can read when only one of three servers is
@@ -14,8 +14,7 @@ import (
 // watches.
 func TestReadOnlyClients(t *testing.T) {
 	t.Run("kazoo", func(t *testing.T) {
-		need.Python(t, "kazoo", kazooPackages)
-		program{name: "kazoo", args: []string{python, "testdata/kazoo_readonly.py"}}.readOnly(t, "connected CONNECTED_RO\n")
+		kazoo(t, "readonly").readOnly(t, "connected CONNECTED_RO\n")
 	})
 	t.Run("java", func(t *testing.T) {
 		javaClient(t, "JavaReadOnly").readOnly(t, "connected CONNECTEDREADONLY\n")
@@ -25,9 +24,7 @@ func TestReadOnlyClients(t *testing.T) {
 // readOnly runs the program with the last of three servers.
 func (p program) readOnly(t *testing.T, connected string) {
 	t.Helper()
-	o := options(3)
-	o.Config["localSessionsEnabled"], o.Config["readonlymode.enabled"] = "true", "true"
-	e := ensemble.Start(t, o)
+	e := setup{config: settings{"localSessionsEnabled": "true", "readonlymode.enabled": "true"}}.start(t, ours, ours, ours)
 	writer := openRaw(t, e.Addr(1), rawTimeout)
 	writer.call(1, proto.OpCreate, createBody("/ro", []byte("x"), 0))
 	e.WaitLevel()
@@ -35,7 +32,7 @@ func (p program) readOnly(t *testing.T, connected string) {
 	e.Kill(2)
 	s := &sessionScript{t: t, e: e}
 	ensemble.Eventually(t, "read-only mode", func() bool { return s.word(3, fourletter.Isro) == fourletter.ReadOnly })
-	got := p.run(t, e.ConnectString(), func() { e.RestartAll() })
+	got := p.run(t, e, func(*os.Process) { e.RestartAll() })
 	want := connected + "get x 0\nchildren [ro, zookeeper]\nnot in read-only mode\nset 1\nwatched\n"
 	if p.args[0] == python {
 		want = connected + "get x 0\nchildren ['ro', 'zookeeper']\nnot in read-only mode\nset 1\nwatched\n"

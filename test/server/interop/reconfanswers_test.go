@@ -177,18 +177,20 @@ func cutVersion(text string) string {
 // have several addresses.
 func TestReconfigAnswers(t *testing.T) {
 	for _, x := range []struct {
-		name, line, several string
-		cases               []reconfigCase
+		name    string
+		line    kind
+		several string
+		cases   []reconfigCase
 	}{
-		{"3.8", "", "false", reconfigCases},
-		{"3.9", ensemble.Reference, "false", reconfigCases},
-		{"3.8, several addresses", "", "true", addressCases},
-		{"3.9, several addresses", ensemble.Reference, "true", addressCases},
+		{"3.8", apache, "false", reconfigCases},
+		{"3.9", reference, "false", reconfigCases},
+		{"3.8, several addresses", apache, "true", addressCases},
+		{"3.9, several addresses", reference, "true", addressCases},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			sample.Case(t, x.name == "3.8")
-			play := func(launch func(sid int) ensemble.Launcher) (got []string) {
-				o := reconfigOptions(launch)
+			play := func(of kind) (got []string) {
+				o := reconfigOptions(t, of)
 				o.Config["multiAddress.enabled"] = x.several
 				r := newReconfigurer(t, ensemble.Start(t, o), 1)
 				for _, c := range x.cases {
@@ -196,8 +198,7 @@ func TestReconfigAnswers(t *testing.T) {
 				}
 				return got
 			}
-			java := ensemble.JavaOf(t, x.line, "zookeeper.multiAddress.enabled="+x.several)
-			want, got := play(func(int) ensemble.Launcher { return java }), play(nil)
+			want, got := play(x.line), play(ours)
 			for i, c := range x.cases {
 				if got[i] != want[i] {
 					t.Errorf("%s: the answer is %s\nApache's is %s", c.name, got[i], want[i])

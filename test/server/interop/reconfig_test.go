@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,16 +34,16 @@ func isCode(err, want error) bool {
 }
 
 // reconfigurable starts three servers whose membership may change, and prepares
-// two more that may join. If launch is nil, all of them are zkctl servers.
-func reconfigurable(t *testing.T, launch func(sid int) ensemble.Launcher) *ensemble.Ensemble {
+// two more that may join. Their kinds are as for launch.
+func reconfigurable(t *testing.T, of ...kind) *ensemble.Ensemble {
 	t.Helper()
-	return ensemble.Start(t, reconfigOptions(launch))
+	return ensemble.Start(t, reconfigOptions(t, of...))
 }
 
-func reconfigOptions(launch func(sid int) ensemble.Launcher) ensemble.Options {
+func reconfigOptions(t *testing.T, of ...kind) ensemble.Options {
 	o := options(3)
 	delete(o.Config, "fastFailover") // the default must work while the members change
-	o.Direct, o.Joiners, o.Launch = true, 2, launch
+	o.Direct, o.Joiners, o.Launch = true, 2, launch(t, of...)
 	o.Config["reconfigEnabled"], o.Config["skipACL"], o.Config["initLimit"] = "true", "yes", "25"
 	return o
 }
@@ -154,7 +153,7 @@ const (
 // In the end, the initial servers are gone, and only the files contain the
 // current members.
 func TestReconfig(t *testing.T) {
-	e := reconfigurable(t, nil)
+	e := reconfigurable(t, ours)
 	reconfigureAll(t, e)
 }
 
@@ -212,7 +211,7 @@ func reconfigureAll(t *testing.T, e *ensemble.Ensemble) {
 
 // TestReconfigRefused requests invalid changes, which must not change anything.
 func TestReconfigRefused(t *testing.T) {
-	e := reconfigurable(t, nil)
+	e := reconfigurable(t, ours)
 	r := newReconfigurer(t, e, 1)
 	before, _ := r.get("/zookeeper/config")
 	for _, x := range []struct {
@@ -239,29 +238,13 @@ func TestReconfigRefused(t *testing.T) {
 
 // TestReconfigMixed does the same with Apache servers in different roles.
 func TestReconfigMixed(t *testing.T) {
-	for _, x := range []struct {
-		name string
-		java []int
-	}{
-		{"one of three, and a joiner", []int{1, 5}},
-		{"two of three", []int{2, 3}},
-	} {
-		t.Run(x.name, func(t *testing.T) {
-			java, zkctl := ensemble.Java(t), ensemble.Zkctl(t)
-			e := reconfigurable(t, func(sid int) ensemble.Launcher {
-				if slices.Contains(x.java, sid) {
-					return java
-				}
-				return func(config string) *exec.Cmd { return zkctl(config) }
-			})
-			reconfigureAll(t, e)
-		})
-	}
+	t.Run("one of three, and a joiner", func(t *testing.T) { reconfigureAll(t, reconfigurable(t, apache, ours, ours, ours, apache)) })
+	t.Run("two of three", func(t *testing.T) { reconfigureAll(t, reconfigurable(t, ours, apache, apache, ours, ours)) })
 }
 
 // TestReconfigFiles checks the files beside zoo.cfg after changes.
 func TestReconfigFiles(t *testing.T) {
-	e := reconfigurable(t, nil)
+	e := reconfigurable(t, ours)
 	r := newReconfigurer(t, e, 1)
 	r.change(nil, []string{"3"})
 	r.members(1, e.Member(1, "participant"), e.Member(2, "participant"))

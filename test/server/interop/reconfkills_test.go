@@ -19,7 +19,7 @@ var reconfigKills = flag.Int("interop.kills", 8, "changes of members in which Te
 // start again, regardless of what it knew about the change. In the end, all
 // must agree on the members, and no acknowledged write may be lost.
 func TestReconfigKills(t *testing.T) {
-	e := reconfigurable(t, nil)
+	e := reconfigurable(t, ours)
 	r := newReconfigurer(t, e, 1)
 	e.Restart(4)
 	e.WaitServing(4)

@@ -78,42 +78,15 @@ func (m *mover) move(p place) {
 	m.lists()
 }
 
-// kindsOf returns launchers that start Apache's server for the sids in java,
-// and zkctl for all others.
-func kindsOf(t *testing.T, java ...int) func(sid int) ensemble.Launcher {
-	if len(java) == 0 {
-		return nil
-	}
-	apache := ensemble.Java(t)
-	return func(sid int) ensemble.Launcher {
-		if slices.Contains(java, sid) {
-			return apache
-		}
-		return nil
-	}
-}
-
-// lead restarts leaders until one of the given servers leads, and returns its
-// sid.
-func lead(e *ensemble.Ensemble, sids ...int) int {
-	for {
-		leader := e.WaitLeader()
-		if slices.Contains(sids, leader) {
-			e.WaitAll()
-			return leader
-		}
-		crashLeader(e, leader)
-	}
-}
-
 // mixtures are ensembles of three servers in which either kind leads.
 var mixtures = []struct {
-	name          string
-	java, leaders []int // if leaders is empty, any server may lead
+	name    string
+	of      []kind
+	leaders []int
 }{
-	{"ours", nil, []int{1, 2, 3}},
-	{"ours lead", []int{1}, []int{2, 3}},
-	{"theirs lead", []int{1, 3}, []int{1, 3}},
+	{"ours", []kind{ours}, []int{1, 2, 3}},
+	{"ours lead", []kind{apache, ours}, []int{2, 3}},
+	{"theirs lead", []kind{apache, ours, apache, ours}, []int{1, 3}},
 }
 
 // eachMixture runs a test with each of the mixtures.
@@ -121,8 +94,8 @@ func eachMixture(t *testing.T, test func(t *testing.T, e *ensemble.Ensemble, lea
 	for _, x := range mixtures {
 		t.Run(x.name, func(t *testing.T) {
 			sample.Case(t, t.Name() != "TestReconfigMoves/theirs_lead" && t.Name() != "TestReconfigRoles/ours_lead")
-			e := reconfigurable(t, kindsOf(t, x.java...))
-			test(t, e, lead(e, x.leaders...))
+			e := reconfigurable(t, x.of...)
+			test(t, e, lead(t, e, x.leaders...))
 		})
 	}
 }
@@ -210,10 +183,10 @@ func TestReconfigGroups(t *testing.T) {
 	for _, x := range mixtures {
 		t.Run(x.name, func(t *testing.T) {
 			sample.Case(t, x.name != "theirs lead")
-			o := reconfigOptions(kindsOf(t, x.java...))
+			o := reconfigOptions(t, x.of...)
 			o.Config["group.1"], o.Config["weight.3"] = "1:2:3", "2"
 			e := ensemble.Start(t, o)
-			lead(e, x.leaders...)
+			lead(t, e, x.leaders...)
 			groups(t, e)
 		})
 	}
@@ -280,11 +253,11 @@ func (m *mover) replace(whole []string) {
 func TestReconfigOneToThree(t *testing.T) {
 	for _, x := range []struct {
 		name string
-		java []int
-	}{{"ours", nil}, {"ours first", []int{2}}, {"theirs first", []int{1}}} {
+		of   []kind
+	}{{"ours", []kind{ours}}, {"ours first", []kind{ours, apache, ours}}, {"theirs first", []kind{apache, ours}}} {
 		t.Run(x.name, func(t *testing.T) {
 			sample.Case(t, x.name != "theirs first")
-			o := reconfigOptions(kindsOf(t, x.java...))
+			o := reconfigOptions(t, x.of...)
 			o.Servers, o.Config["standaloneEnabled"] = 1, "false"
 			e := ensemble.Start(t, o)
 			r := newReconfigurer(t, e, 1)
@@ -317,7 +290,7 @@ func TestReconfigOneToThree(t *testing.T) {
 // znode cannot change members.
 func TestReconfigAccess(t *testing.T) {
 	const super = "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" // super:test
-	o := reconfigOptions(nil)
+	o := reconfigOptions(t, ours)
 	o.Servers = 2
 	delete(o.Config, "skipACL")
 	o.Config["DigestAuthenticationProvider.superDigest"] = super
@@ -346,8 +319,8 @@ func TestReconfigAccess(t *testing.T) {
 // TestReconfigFilesAsApache: after a change, the files beside zoo.cfg are the
 // same as with Apache's server, including those that existed before.
 func TestReconfigFilesAsApache(t *testing.T) {
-	left := func(launch func(sid int) ensemble.Launcher) (all []string) {
-		o := reconfigOptions(launch)
+	left := func(of kind) (all []string) {
+		o := reconfigOptions(t, of)
 		o.Servers, o.Joiners, o.Idle = 2, 0, true
 		e := ensemble.Start(t, o)
 		for sid := 1; sid <= 2; sid++ { // left by a server that was interrupted
@@ -366,8 +339,7 @@ func TestReconfigFilesAsApache(t *testing.T) {
 		}
 		return all
 	}
-	java := ensemble.Java(t)
-	want, got := left(func(int) ensemble.Launcher { return java }), left(nil)
+	want, got := left(apache), left(ours)
 	if !slices.Equal(got, want) {
 		t.Errorf("there are %q, where Apache's have %q", got, want)
 	}

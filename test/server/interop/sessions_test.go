@@ -3,7 +3,6 @@ package interop
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -21,7 +20,7 @@ import (
 // Local sessions and read-only mode: raw clients get the same bytes from three
 // zkctl servers and from three Apache servers.
 func TestSessionKinds(t *testing.T) {
-	for _, kind := range []struct {
+	for _, x := range []struct {
 		name                     string
 		local, upgrade, readOnly bool
 		fixed                    int // which server is ours in the mixed ensemble of the integration tier
@@ -30,91 +29,41 @@ func TestSessionKinds(t *testing.T) {
 		{name: "local and read-only", local: true, upgrade: true, readOnly: true, fixed: 3},
 		{name: "read-only", readOnly: true, fixed: 1},
 	} {
-		t.Run(kind.name, func(t *testing.T) {
-			sample.Case(t, kind.local && kind.readOnly)
-			o := options(3)
-			o.Config["maxSessionTimeout"] = "60000" // sessions must outlast slow restarts of servers
-			o.Config["localSessionsEnabled"] = fmt.Sprint(kind.local)
-			o.Config["localSessionsUpgradingEnabled"] = fmt.Sprint(kind.upgrade)
-			readOnly := fmt.Sprintf("readonlymode.enabled=%t", kind.readOnly)
-			play := func(t *testing.T, o ensemble.Options) string {
-				s := &sessionScript{t: t, e: ensemble.Start(t, o)}
-				if kind.local {
+		t.Run(x.name, func(t *testing.T) {
+			sample.Case(t, x.local && x.readOnly)
+			servers := setup{byFlag: true, system: []string{fmt.Sprintf("readonlymode.enabled=%t", x.readOnly)}, config: settings{
+				"maxSessionTimeout":             "60000", // sessions must outlast slow restarts of servers
+				"localSessionsEnabled":          fmt.Sprint(x.local),
+				"localSessionsUpgradingEnabled": fmt.Sprint(x.upgrade),
+			}}
+			c := comparison{play: func(t *testing.T, e *ensemble.Ensemble) string {
+				s := &sessionScript{t: t, e: e}
+				if x.local {
 					s.local("a follower", s.e.Follower())
 					s.local("the leader", s.e.WaitLeader())
 				}
-				if !kind.local {
+				if !x.local {
 					s.moved("from the leader to a follower", s.e.WaitLeader(), s.e.Follower())
 					s.moved("from a follower to the leader", s.e.Follower(), s.e.WaitLeader())
 				}
-				if kind.readOnly {
-					s.readOnly(kind.local)
+				if x.readOnly {
+					s.readOnly(x.local)
 				}
 				return strings.Join(s.lines, "\n")
-			}
-			var ours, theirs string
-			playOurs := func(t *testing.T) {
-				o := o
-				o.Launch = flagged(ensemble.Zkctl(t), "-D", readOnly)
-				ours = play(t, o)
-			}
-			t.Run("zkctl", playOurs)
-			t.Logf("transcript with ours:\n%s", ours)
-			t.Run("apache", func(t *testing.T) {
-				o := o
-				o.Launch = javaFlagged(ensemble.Java(t), "-D"+readOnly)
-				theirs = play(t, o)
-			})
-			if theirs != "" && ours != theirs {
-				t.Errorf("ours differs from Apache's:\n%s", difference(theirs, ours))
-			}
-			for _, line := range sessionLines() {
+			}}
+			t.Run("zkctl", func(t *testing.T) { c.with(t, servers.start(t, ours, ours, ours)) })
+			t.Run("apache", func(t *testing.T) { c.with(t, servers.start(t, apache, apache, apache)) })
+			for _, line := range []kind{apache, apache39} { // 3.4 has no such sessions
 				for _, our := range []int{3, 1} { // usually, the last one leads
 					t.Run(fmt.Sprintf("with %s, server %d is ours", line, our), func(t *testing.T) {
-						sample.Case(t, line == apache && our == kind.fixed)
-						if ours == "" { // this case runs alone
-							playOurs(t)
-						}
-						o := o
-						zk, java := flagged(ensemble.Zkctl(t), "-D", readOnly)(0), javaFlagged(line.launcher(t), "-D"+readOnly)(0)
-						o.Launch = func(sid int) ensemble.Launcher {
-							if sid == our {
-								return zk
-							}
-							return java
-						}
-						if mixed := play(t, o); mixed != ours {
-							t.Errorf("servers together differ from ours:\n%s", difference(ours, mixed))
-						}
+						sample.Case(t, line == apache && our == x.fixed)
+						of := []kind{line, line, line}
+						of[our-1] = ours
+						c.mixed(t, servers, of...)
 					})
 				}
 			}
 		})
-	}
-}
-
-// sessionLines returns the Apache release lines that support these kinds of sessions.
-func sessionLines() []kind { return []kind{apache, apache39} }
-
-// flagged appends arguments to a server's command line.
-func flagged(l ensemble.Launcher, args ...string) func(int) ensemble.Launcher {
-	return func(int) ensemble.Launcher {
-		return func(config string) *exec.Cmd {
-			cmd := l(config)
-			cmd.Args = append(cmd.Args, args...)
-			return cmd
-		}
-	}
-}
-
-// javaFlagged adds arguments for the JVM.
-func javaFlagged(l ensemble.Launcher, args ...string) func(int) ensemble.Launcher {
-	return func(int) ensemble.Launcher {
-		return func(config string) *exec.Cmd {
-			cmd := l(config)
-			cmd.Args = slices.Insert(cmd.Args, 1, args...)
-			return cmd
-		}
 	}
 }
 

@@ -1,15 +1,14 @@
 package interop
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -50,6 +49,11 @@ func newKeyring(t *testing.T) *keyring {
 
 func (k *keyring) path(name string) string { return filepath.Join(k.dir, name) }
 
+// paths returns the paths of some files, separated by commas.
+func (k *keyring) paths(names ...string) string {
+	return k.dir + "/" + strings.Join(names, ","+k.dir+"/")
+}
+
 // identity writes NAME.key, NAME.crt, NAME.pem with both of them, and NAME.p12.
 func (k *keyring) identity(name string, id *pki.Identity) {
 	k.t.Helper()
@@ -88,8 +92,8 @@ func (k *keyring) tls(identity string) *tls.Config {
 }
 
 // secureServer starts one server with a port for TLS in addition to the plain
-// one, and returns its number. If java is set, it is Apache's server.
-func secureServer(t *testing.T, java bool, keyStore, trustStore string, more map[string]string) (port string) {
+// one, and returns its number.
+func secureServer(t *testing.T, of kind, keyStore, trustStore string, more map[string]string) (port string) {
 	t.Helper()
 	port = strconv.Itoa(freeport.One(t))
 	o := options(1)
@@ -101,35 +105,24 @@ func secureServer(t *testing.T, java bool, keyStore, trustStore string, more map
 		o.Config["ssl.keyStore.password"], o.Config["ssl.trustStore.password"] = storePassword, storePassword
 	}
 	maps.Copy(o.Config, more)
-	if java {
-		launch := ensemble.Java(t)
-		o.Launch = func(int) ensemble.Launcher { return launch }
+	o.Launch = launch(t, of)
+	if of != ours {
 		o.Config["serverCnxnFactory"] = "org.apache.zookeeper.server.NettyServerCnxnFactory"
 	}
 	ensemble.Start(t, o)
 	return port
 }
 
-// output runs a program and returns its output.
-func output(t *testing.T, env []string, args ...string) string {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env = append(os.Environ(), env...)
-	return string(testutil.Output(t, cmd))
-}
-
 // bothServers runs a test with Apache's server and with zkctl. Both must return
 // want.
-func bothServers(t *testing.T, want string, play func(t *testing.T, java bool) string) {
+func bothServers(t *testing.T, want string, play func(t *testing.T, of kind) string) {
 	t.Helper()
-	for name, java := range map[string]bool{"ours": false, "apache": true} {
+	for name, of := range map[string]kind{"ours": ours, "apache": apache} {
 		t.Run(name, func(t *testing.T) {
-			if java { // this checks want, and runs nothing of zkctl
+			if of != ours { // this checks want, and runs nothing of zkctl
 				sample.Omit(t)
 			}
-			if got := play(t, java); got != want {
+			if got := play(t, of); got != want {
 				t.Errorf("got:\n%swant:\n%s", got, want)
 			}
 		})
@@ -141,30 +134,26 @@ func TestJavaClientTLS(t *testing.T) {
 	sample.Omit(t)
 	k, p := newKeyring(t), javaClient(t, "TlsClient")
 	keys, trust := k.jks("server"), k.jks("ca")
+	good, stranger := "good="+k.paths("client.p12", "ca.p12"), "stranger="+k.paths("stranger.p12", "ca.p12")
+	anonymous := "noCertificate=-," + k.path("ca.p12")
 	want := "good -> /good 400000\ngoodPEM -> /goodPEM 400000\nnoCertificate -> refused\nexpired -> refused\nstranger -> refused\notherAuthority -> refused\n"
-	bothServers(t, want, func(t *testing.T, java bool) string {
-		port := secureServer(t, java, keys, trust, nil)
-		return output(t, nil, append(p.args, "127.0.0.1", port,
-			fmt.Sprintf("good=%s,%s", k.path("client.p12"), k.path("ca.p12")),
-			fmt.Sprintf("goodPEM=%s,%s", k.path("client.pem"), k.path("ca.pem")),
-			fmt.Sprintf("noCertificate=-,%s", k.path("ca.p12")),
-			fmt.Sprintf("expired=%s,%s", k.path("expired.p12"), k.path("ca.p12")),
-			fmt.Sprintf("stranger=%s,%s", k.path("stranger.p12"), k.path("ca.p12")),
-			fmt.Sprintf("otherAuthority=%s,%s", k.path("client.p12"), k.path("other.p12")))...)
+	bothServers(t, want, func(t *testing.T, of kind) string {
+		port := secureServer(t, of, keys, trust, nil)
+		return p.output(t, "127.0.0.1", port, good, "goodPEM="+k.paths("client.pem", "ca.pem"), anonymous,
+			"expired="+k.paths("expired.p12", "ca.p12"), stranger, "otherAuthority="+k.paths("client.p12", "other.p12"))
 	})
 	t.Run("a server with another host's certificate", func(t *testing.T) {
-		port := secureServer(t, false, k.path("elsewhere.pem"), k.path("ca.pem"), nil)
-		if got := output(t, nil, append(p.args, "127.0.0.1", port, fmt.Sprintf("good=%s,%s", k.path("client.p12"), k.path("ca.p12")))...); got != "good -> refused\n" {
+		port := secureServer(t, ours, k.path("elsewhere.pem"), k.path("ca.pem"), nil)
+		if got := p.output(t, "127.0.0.1", port, good); got != "good -> refused\n" {
 			t.Error(got)
 		}
 	})
 	t.Run("wanted", func(t *testing.T) {
 		// The stranger sends no certificate, because the server asks for one
 		// from its own authority.
-		bothServers(t, "noCertificate -> /noCertificate 400000\nstranger -> /stranger 400000\n", func(t *testing.T, java bool) string {
-			port := secureServer(t, java, k.path("server.p12"), k.path("ca.p12"), map[string]string{"ssl.clientAuth": "want"})
-			return output(t, nil, append(p.args, "127.0.0.1", port, fmt.Sprintf("noCertificate=-,%s", k.path("ca.p12")),
-				fmt.Sprintf("stranger=%s,%s", k.path("stranger.p12"), k.path("ca.p12")))...)
+		bothServers(t, "noCertificate -> /noCertificate 400000\nstranger -> /stranger 400000\n", func(t *testing.T, of kind) string {
+			port := secureServer(t, of, k.path("server.p12"), k.path("ca.p12"), map[string]string{"ssl.clientAuth": "want"})
+			return p.output(t, "127.0.0.1", port, anonymous, stranger)
 		})
 	})
 }
@@ -173,32 +162,23 @@ func TestJavaClientTLS(t *testing.T) {
 // path, as Debian's lacks parts of Netty.
 func TestZkCliTLS(t *testing.T) {
 	path, k := ensemble.ClassPath(t), newKeyring(t)
-	port := secureServer(t, false, k.path("server.pem"), k.path("ca.pem"), nil)
-	zkCli := func(command ...string) string {
-		args := javaProgram(path, "org.apache.zookeeper.ZooKeeperMain")
-		args = append(args[:1:1], append([]string{
-			"-Dzookeeper.client.secure=true", "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty",
-			"-Dzookeeper.ssl.keyStore.location=" + k.path("client.p12"), "-Dzookeeper.ssl.keyStore.password=" + storePassword,
-			"-Dzookeeper.ssl.trustStore.location=" + k.path("ca.p12"), "-Dzookeeper.ssl.trustStore.password=" + storePassword,
-		}, args[1:]...)...)
-		return output(t, nil, append(append(args, "-server", "127.0.0.1:"+port, "-waitforconnection"), command...)...)
-	}
-	zkCli("create", "/a", "data")
-	if out := zkCli("get", "/a"); !strings.Contains(out, "data\n") {
-		t.Error(out)
-	}
+	port := secureServer(t, ours, k.path("server.pem"), k.path("ca.pem"), nil)
+	p := program{args: slices.Insert(javaProgram(path, "org.apache.zookeeper.ZooKeeperMain"), 1,
+		"-Dzookeeper.client.secure=true", "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.ClientCnxnSocketNetty",
+		"-Dzookeeper.ssl.keyStore.location="+k.path("client.p12"), "-Dzookeeper.ssl.keyStore.password="+storePassword,
+		"-Dzookeeper.ssl.trustStore.location="+k.path("ca.p12"), "-Dzookeeper.ssl.trustStore.password="+storePassword)}
+	p.args = append(p.args, "-server", "127.0.0.1:"+port, "-waitforconnection")
+	p.output(t, "create", "/a", "data")
+	testutil.Contains(t, p.output(t, "get", "/a"), "data\n")
 }
 
 func TestKazooTLS(t *testing.T) {
-	need.Python(t, "kazoo", kazooPackages)
-	k := newKeyring(t)
+	p, k := kazoo(t, "tls"), newKeyring(t)
 	want := "good -> /good 400000\nnoCertificate -> refused\nstranger -> refused\notherAuthority -> refused\n"
-	bothServers(t, want, func(t *testing.T, java bool) string {
-		port := secureServer(t, java, k.path("server.pem"), k.path("ca.pem"), nil)
-		files := func(identity, ca string) string {
-			return fmt.Sprintf("%s,%s,%s", k.path(identity+".key"), k.path(identity+".crt"), k.path(ca+".pem"))
-		}
-		return output(t, nil, python, "testdata/kazoo_tls.py", "127.0.0.1:"+port, "good="+files("client", "ca"),
+	bothServers(t, want, func(t *testing.T, of kind) string {
+		port := secureServer(t, of, k.path("server.pem"), k.path("ca.pem"), nil)
+		files := func(identity, ca string) string { return k.paths(identity+".key", identity+".crt", ca+".pem") }
+		return p.output(t, "127.0.0.1:"+port, "good="+files("client", "ca"),
 			fmt.Sprintf("noCertificate=-,-,%s", k.path("ca.pem")), "stranger="+files("stranger", "ca"), "otherAuthority="+files("client", "other"))
 	})
 }
@@ -207,8 +187,8 @@ func TestKazooTLS(t *testing.T) {
 // and on a port that also accepts plain connections.
 func TestWordsTLS(t *testing.T) {
 	k := newKeyring(t)
-	bothServers(t, "", func(t *testing.T, java bool) string {
-		secure := "127.0.0.1:" + secureServer(t, java, k.path("server.pem"), k.path("ca.pem"), nil)
+	bothServers(t, "", func(t *testing.T, of kind) string {
+		secure := "127.0.0.1:" + secureServer(t, of, k.path("server.pem"), k.path("ca.pem"), nil)
 		for _, word := range []string{fourletter.Srvr, fourletter.Mntr, fourletter.Ruok} {
 			if _, err := (fourletter.Client{TLS: k.tls("client"), Timeout: patience}).Ask(t.Context(), secure, word); err != nil {
 				t.Error(err)

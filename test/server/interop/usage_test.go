@@ -3,7 +3,6 @@ package interop
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -20,23 +19,6 @@ import (
 // These tests cover how known programs use ZooKeeper, beyond the tests of
 // clients. Each test also runs with Apache's server. This ensures that it
 // checks what these programs rely on, and not our assumptions.
-
-// everywhere runs a test with one zkctl server, with three of them, and with
-// Apache's server.
-func everywhere(t *testing.T, p program, test func(t *testing.T, e *ensemble.Ensemble)) {
-	for _, of := range []struct {
-		name    string
-		servers int
-		kind    func(testing.TB) ensemble.Launcher
-	}{{"standalone", 1, ensemble.Zkctl}, {"ensemble", 3, ensemble.Zkctl}, {"apache", 1, ensemble.Java}} {
-		t.Run(of.name, func(t *testing.T) {
-			o := options(of.servers)
-			o.Launch, o.Config = p.launch(of.kind(t)), maps.Collect(maps.All(o.Config))
-			maps.Copy(o.Config, p.config)
-			test(t, ensemble.Start(t, o))
-		})
-	}
-}
 
 // An op is one operation of a multi.
 type op struct {
@@ -80,7 +62,7 @@ func multiErrors(t *testing.T, a answer) []proto.Code {
 // protected by checks. If the multi fails, it finds the cause by the index of
 // the operation. It also requests /keeper to detect the kind of server.
 func TestUsageClickHouse(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	setup{}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		r := openRaw(t, e.Addr(e.Len()), rawTimeout)
 		r.send(1, proto.OpGetData, pathWatch("/keeper/api_version", false))
 		if a := r.receive(); a.Err != proto.ErrNoNode || len(a.body) != 0 {
@@ -123,7 +105,7 @@ func TestUsageClickHouse(t *testing.T) {
 // ClickHouse reads hundreds of znodes at once, and some of them do not exist
 // any more.
 func TestUsageBatchedReads(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	setup{}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		r := openRaw(t, e.Addr(e.Len()), rawTimeout)
 		r.call(1, proto.OpCreate, createBody("/x", []byte("data"), 0))
 		var ops []op
@@ -150,7 +132,7 @@ func TestUsageBatchedReads(t *testing.T) {
 
 // HBase removes a tree below a znode with one multi, children first.
 func TestUsageDeleteTree(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	setup{}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		r := openRaw(t, e.Addr(e.Len()), rawTimeout)
 		paths := []string{"/hbase"}
 		for i := range 40 {
@@ -188,7 +170,7 @@ func TestUsageDeleteTree(t *testing.T) {
 // A client may send requests together with the handshake. Kafka sends its
 // watches and dozens of requests without waiting for answers.
 func TestUsagePipelinedHandshake(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	setup{}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		for sid := 1; sid <= e.Len(); sid++ {
 			r := dialRaw(t, e.Addr(sid))
 			frame := func(b, payload []byte) []byte { return append(jute.AppendInt(b, int32(len(payload))), payload...) }
@@ -231,8 +213,8 @@ func TestUsagePipelinedHandshake(t *testing.T) {
 
 // Patroni changes its session's timeout by reconnecting with another value.
 func TestUsageSessionTimeoutChanged(t *testing.T) {
-	p := program{config: map[string]string{"forceSync": "no"}} // an fsync may take longer than these sessions last
-	everywhere(t, p, func(t *testing.T, e *ensemble.Ensemble) {
+	s := setup{config: settings{"forceSync": "no"}} // an fsync may take longer than these sessions last
+	s.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		watcher := openRaw(t, e.Addr(1), rawTimeout)
 		watcher.call(1, proto.OpCreate, createBody("/warm", nil, 0)) // the first write of a JVM is slow
 		first := openRaw(t, e.Addr(1), time.Second)
@@ -278,7 +260,7 @@ func TestUsageSessionTimeoutChanged(t *testing.T) {
 // Of many clients that compete for Patroni's leader key, exactly one gets it,
 // and the others get an error.
 func TestUsageLeaderRace(t *testing.T) {
-	everywhere(t, program{}, func(t *testing.T, e *ensemble.Ensemble) {
+	setup{}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		const racers = 20
 		clients := make([]*raw, racers)
 		for i := range clients {
@@ -315,8 +297,8 @@ func TestUsageLeaderRace(t *testing.T) {
 // data has to be replicated between the servers and to survive a restart.
 func TestUsageLargeState(t *testing.T) {
 	// On a busy machine, these megabytes may take longer than the usual syncLimit.
-	p := program{system: []string{"jute.maxbuffer=5000000"}, config: map[string]string{"syncLimit": "100"}}
-	everywhere(t, p, func(t *testing.T, e *ensemble.Ensemble) {
+	s := setup{system: []string{"jute.maxbuffer=5000000"}, config: settings{"syncLimit": "100"}}
+	s.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
 		state := bytes.Repeat([]byte("0123456789abcdef"), 250_000)
 		r := openRaw(t, e.Addr(1), rawTimeout)
 		r.call(1, proto.OpCreate, createBody("/clusterstate.json", nil, 0))
@@ -329,7 +311,7 @@ func TestUsageLargeState(t *testing.T) {
 				t.Fatalf("xid %d: %v", a.Xid, a.Err)
 			}
 		}
-		roll(e)()
+		roll(e)
 		for sid := 1; sid <= e.Len(); sid++ {
 			c := openRaw(t, e.Addr(sid), rawTimeout)
 			c.call(1, proto.OpSync, jute.AppendString(nil, "/"))

@@ -21,24 +21,20 @@ import (
 // role, after the same requests, and compares the answers without their
 // numbers.
 func TestWords(t *testing.T) {
-	apache38 := ensemble.Java(t)
-	tests := []struct {
+	for _, tt := range []struct {
 		name   string
-		apache func() ensemble.Launcher
+		apache kind
 		o      ensemble.Options
 	}{
-		{"3.8 standalone", func() ensemble.Launcher { return apache38 }, ensemble.Options{Servers: 1}},
-		{"3.9 standalone", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) }, ensemble.Options{Servers: 1}},
-		{"3.9 ensemble", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) }, ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"tickTime": "1000", "initLimit": "8"}}},
-		{"3.9 local sessions", func() ensemble.Launcher { return ensemble.JavaOf(t, ensemble.Reference) },
-			ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"tickTime": "1000", "initLimit": "8", "localSessionsEnabled": "true"}}},
-	}
-	for _, tt := range tests {
+		{"3.8 standalone", apache, ensemble.Options{Servers: 1}},
+		{"3.9 standalone", reference, ensemble.Options{Servers: 1}},
+		{"3.9 ensemble", reference, ensemble.Options{Servers: 2, Observers: 1, Config: settings{"tickTime": "1000", "initLimit": "8"}}},
+		{"3.9 local sessions", reference, ensemble.Options{Servers: 2, Observers: 1, Config: settings{"tickTime": "1000", "initLimit": "8", "localSessionsEnabled": "true"}}},
+	} {
 		t.Run(tt.name, func(t *testing.T) {
-			launch := tt.apache()
 			ephemerals := tt.o.Config["localSessionsEnabled"] == "" // local sessions cannot have any
 			theirs := tt.o
-			theirs.Launch = func(int) ensemble.Launcher { return launch }
+			theirs.Launch = launch(t, tt.apache)
 			want := answers(t, ensemble.Start(t, theirs), ephemerals)
 			got := answers(t, ensemble.Start(t, tt.o), ephemerals)
 			for role, words := range want {
