@@ -5,7 +5,6 @@ import (
 	"maps"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/auth/digestmd5"
@@ -41,30 +40,20 @@ func saslSetup(t *testing.T) (s setup, login string) {
 // A dialogue is one connection and a transcript of its messages.
 type dialogue struct {
 	*raw
-
-	lines []string
-	xid   int32
-}
-
-func (d *dialogue) say(format string, args ...any) {
-	d.lines = append(d.lines, fmt.Sprintf(format, args...))
+	transcript
 }
 
 // ask sends a request, records the header of the answer, and returns its body.
 // The zxid is recorded only if it is not that of a transaction.
 func (d *dialogue) ask(what string, op proto.Op, body []byte) []byte {
 	d.t.Helper()
-	d.xid++
-	h := proto.ReplyHeader{Xid: d.xid}
-	if op == proto.OpAuth {
-		h.Xid = proto.XidAuth
-	}
-	frame, err := d.exchange(proto.RequestHeader{Xid: h.Xid, Op: op}, body)
+	frame, err := d.exchange(op, body)
 	if err != nil {
 		d.say("%s: closed", what)
 		return nil
 	}
 	dec := jute.NewDecoder(frame)
+	var h proto.ReplyHeader
 	h.Decode(dec)
 	zxid := "some"
 	if h.Zxid <= 0 {
@@ -72,25 +61,12 @@ func (d *dialogue) ask(what string, op proto.Op, body []byte) []byte {
 	}
 	rest := dec.Rest()
 	d.say("%s: xid %d, zxid %s, err %d, %d bytes", what, h.Xid, zxid, int32(h.Err), len(rest))
-	if h.Err != proto.OK && !d.alive() {
-		d.say("  and closed")
+	if h.Err != proto.OK {
+		if _, err := d.exchange(proto.OpPing, nil); err != nil {
+			d.say("  and closed")
+		}
 	}
 	return rest
-}
-
-// alive reports whether the server still answers.
-func (d *dialogue) alive() bool {
-	d.t.Helper()
-	_, err := d.exchange(proto.RequestHeader{Xid: proto.XidPing, Op: proto.OpPing}, nil)
-	return err == nil
-}
-
-// exchange sends a request and reads the answer. The connection may already be
-// closed.
-func (d *dialogue) exchange(h proto.RequestHeader, body []byte) ([]byte, error) {
-	payload := append(h.Append(nil), body...)
-	_, _ = d.conn.Write(append(jute.AppendInt(nil, int32(len(payload))), payload...)) // if the connection is closed, read returns the error
-	return d.read()
 }
 
 // tell is like ask, but also records the body of the answer.
@@ -130,9 +106,6 @@ func aclBody(path string, acl ...proto.ACL) []byte {
 func entry(scheme, id string) proto.ACL {
 	return proto.ACL{Perms: 31, ID: proto.ID{Scheme: scheme, ID: id}}
 }
-
-// pathText returns the body of a getACL request.
-func pathText(path string) []byte { return jute.AppendString(nil, path) }
 
 // A scene is a set of keys for the server, and dialogues with this server.
 type scene struct {
@@ -217,9 +190,7 @@ func refusedACLs(d *dialogue) {
 		entry("auth", ""), entry("sasl", "bob"), entry("x509", "CN=a"), entry("super", ""), entry("world", "x"), entry("digest", "a"), entry("digest", "a:b:"),
 		entry("digest", ":b"), entry("ip", "1.2.3.4/33"), entry("ip", "1.2.3.4/"), entry("ip", "01.2.3.4/08"), entry("ip", "1.2.3"), entry("ip", "+1.2.3.4"),
 	} {
-		d.xid++
-		d.send(d.xid, proto.OpCreate, aclBody(fmt.Sprintf("/acl-%d", i), id))
-		d.say("%v: %d", id, int32(d.receive().Err))
+		d.say("%v: %d", id, int32(d.raw.ask(proto.OpCreate, aclBody(fmt.Sprintf("/acl-%d", i), id)).Err))
 	}
 }
 
@@ -255,10 +226,10 @@ func (s scene) play(t *testing.T, e *ensemble.Ensemble) string {
 	t.Helper()
 	var b strings.Builder
 	for i, play := range s.dialogues {
-		d := &dialogue{raw: openRaw(t, e.Addr(1), 20*time.Second)}
+		d := &dialogue{raw: openRaw(t, e.Addr(1), rawTimeout)}
 		play(d)
 		_ = d.conn.Close()
-		fmt.Fprintf(&b, "-- %s %d\n%s\n", s.name, i, strings.Join(d.lines, "\n"))
+		fmt.Fprintf(&b, "-- %s %d\n%s", s.name, i, d.String())
 	}
 	return b.String()
 }

@@ -2,9 +2,7 @@ package interop
 
 import (
 	"testing"
-	"time"
 
-	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -16,17 +14,14 @@ func TestCheckOutsideMulti(t *testing.T) {
 	const java = 1
 	e := newKinds(t, []kind{apache, ours, ours}).start(t)
 	lead(t, e, 2, 3)
-	r := openRaw(t, e.Addr(java), 20*time.Second)
-	r.send(1, proto.OpCheck, jute.AppendInt(jute.AppendString(nil, "/common"), -1))
-	if a := r.receive(); a.Err != proto.ErrUnimplemented {
-		t.Errorf("the answer is %+v", a.ReplyHeader)
-	}
-	r.call(2, proto.OpCreate, createBody("/after", nil, 0))
+	r := openRaw(t, e.Addr(java), rawTimeout)
+	r.expect(proto.ErrUnimplemented, proto.OpCheck, checkBody("/common", -1))
+	r.call(proto.OpCreate, createBody("/after", nil, 0))
 	e.KillAll()
 	e.RestartAll()
 	for sid := 1; sid <= 3; sid++ {
-		c := openRaw(t, e.Addr(sid), 20*time.Second)
-		c.call(1, proto.OpSync, jute.AppendString(nil, "/"))
-		c.call(2, proto.OpExists, pathWatch("/after", false))
+		c := openRaw(t, e.Addr(sid), rawTimeout)
+		c.call(proto.OpSync, pathText("/"))
+		c.call(proto.OpExists, pathWatch("/after", false))
 	}
 }

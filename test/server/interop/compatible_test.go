@@ -18,15 +18,11 @@ func newerWrites(t *testing.T, address string) string {
 	ttl := jute.AppendLong(createBody("/ttl", nil, proto.ModePersistentTTL), 60000)
 	container := createBody("/container", nil, proto.ModeContainer)
 	multi := func(op proto.Op, body []byte) []byte {
-		b := append(multiHeader(nil, int32(proto.OpCreate), false), createBody("/first", nil, 0)...)
-		return multiHeader(append(multiHeader(b, int32(op), false), body...), -1, true)
+		return multiBody(request{proto.OpCreate, createBody("/first", nil, 0)}, request{op, body})
 	}
 	reconfig := jute.AppendLong(jute.AppendInt(jute.AppendString(jute.AppendInt(nil, -1), "1"), -1), -1)
 	var answers strings.Builder
-	for _, w := range []struct {
-		op   proto.Op
-		body []byte
-	}{
+	for _, w := range []request{
 		{proto.OpCreate2, createBody("/two", nil, 0)},
 		{proto.OpCreateContainer, container},
 		{proto.OpCreateTTL, ttl},
@@ -35,9 +31,7 @@ func newerWrites(t *testing.T, address string) string {
 		{proto.OpMulti, multi(proto.OpCreateContainer, container)},
 		{proto.OpMulti, multi(proto.OpCreateTTL, ttl)},
 	} {
-		r := openRaw(t, address, rawTimeout)
-		r.send(1, w.op, w.body)
-		fmt.Fprintf(&answers, "%v: %d\n", w.op, r.receive().Err)
+		fmt.Fprintf(&answers, "%v: %d\n", w.op, openRaw(t, address, rawTimeout).ask(w.op, w.body).Err)
 	}
 	return answers.String()
 }
@@ -60,8 +54,8 @@ func TestCompatibleWith34(t *testing.T) {
 	e.RestartAll()
 	r := openRaw(t, e.Addr(1), rawTimeout)
 	const znodes = 150 // more than snapCount
-	for i := range int32(znodes) {
-		r.call(i+1, proto.OpCreate, createBody(fmt.Sprint("/n", i), numbered(int(i)), 0))
+	for i := range znodes {
+		r.call(proto.OpCreate, createBody(fmt.Sprint("/n", i), numbered(i), 0))
 	}
 	ensemble.Eventually(t, "a snapshot", func() bool {
 		files, _ := filepath.Glob(filepath.Join(e.Dir(1), "zkdata/version-2/snapshot.*"))
@@ -75,13 +69,10 @@ func TestCompatibleWith34(t *testing.T) {
 		large = append(multiHeader(large, int32(proto.OpCreate), false), createBody("/s", make([]byte, 100), proto.ModePersistentSequential)...)
 	}
 	r = openRaw(t, e.Addr(1), rawTimeout)
-	r.send(1, proto.OpMulti, multiHeader(large, -1, true))
-	if a := r.receive(); a.Err != proto.ErrBadArguments {
-		t.Errorf("a long multi: %v, want %v", a.Err, proto.ErrBadArguments)
-	}
-	r.call(2, proto.OpCreate, createBody("/ephemeral", nil, ephemeralFlag))
-	r.call(3, proto.OpCreate, createBody("/last", numbered(7), 0))
-	r.call(4, proto.OpCloseSession, nil)
+	r.expect(proto.ErrBadArguments, proto.OpMulti, multiHeader(large, -1, true))
+	r.call(proto.OpCreate, createBody("/ephemeral", nil, ephemeralFlag))
+	r.call(proto.OpCreate, createBody("/last", numbered(7), 0))
+	r.call(proto.OpCloseSession, nil)
 	ensemble.Eventually(t, "the log to say why writes are refused", func() bool { return strings.Contains(e.Log(1), "compatibleWith is removed") })
 
 	e.Kill(1)
@@ -90,7 +81,7 @@ func TestCompatibleWith34(t *testing.T) {
 	if n := e.Status(1).NodeCount; n != znodes+6 { // /last, the root twice, and /zookeeper with two children
 		t.Errorf("3.4 has %d znodes, want %d", n, znodes+6)
 	}
-	sameBytes(t, "/last", dataOf(openRaw(t, e.Addr(1), rawTimeout).call(1, proto.OpGetData, pathWatch("/last", false))), numbered(7))
+	sameBytes(t, "/last", dataOf(openRaw(t, e.Addr(1), rawTimeout).call(proto.OpGetData, pathWatch("/last", false))), numbered(7))
 	wantAnswersOf34(t, "3.4", e.Addr(1))
 }
 
@@ -100,7 +91,7 @@ func TestLeaderSpares34Follower(t *testing.T) {
 	k := newKinds(t, []kind{ours, ours, ours}, apache34)
 	e := k.prepare(t, nil)
 	e.RestartAll()
-	openRaw(t, e.Addr(1), rawTimeout).call(1, proto.OpCloseSession, nil)
+	openRaw(t, e.Addr(1), rawTimeout).call(proto.OpCloseSession, nil)
 	e.WaitLevel()
 	e.KillAll()
 	e.Restart(2)
@@ -118,7 +109,7 @@ func TestLeaderSpares34Follower(t *testing.T) {
 	wantAnswersOf34(t, "the leader", e.Addr(leader))
 	wantAnswersOf34(t, "the follower", e.Addr(5-leader))
 	r := openRaw(t, e.Addr(1), rawTimeout)
-	r.call(1, proto.OpCreate, createBody("/plain", nil, 0))
+	r.call(proto.OpCreate, createBody("/plain", nil, 0))
 	if strings.Contains(e.Log(1), "Exception when following") {
 		t.Error("3.4 has left the leader")
 	}
@@ -126,7 +117,6 @@ func TestLeaderSpares34Follower(t *testing.T) {
 	e.Kill(1)
 	r = openRaw(t, e.Addr(leader), rawTimeout)
 	ensemble.Eventually(t, "a container without 3.4", func() bool {
-		r.send(1, proto.OpCreateContainer, createBody("/container", nil, proto.ModeContainer))
-		return r.receive().Err == proto.OK
+		return r.ask(proto.OpCreateContainer, createBody("/container", nil, proto.ModeContainer)).Err == proto.OK
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -27,31 +26,28 @@ func protections() []protection {
 		{"connections of an address", map[string]string{"maxClientCnxns": "2"}, tooMany},
 		{"connections in all", map[string]string{"maxCnxns": "2"}, tooMany},
 		{"silence", map[string]string{"nio.sessionlessCnxnTimeout": "500"}, func(t *testing.T, a string) string {
-			r := dialRaw(t, a)
-			return ended(r.conn)
+			return ended(dialRaw(t, a).conn)
 		}},
 		{"sessions in a time", map[string]string{"connection_throttle_tokens": "2", "connection_throttle_fill_time": "100000000"},
 			func(t *testing.T, a string) string {
-				openRaw(t, a, 20*time.Second)
-				openRaw(t, a, 20*time.Second)
+				openRaw(t, a, rawTimeout)
+				openRaw(t, a, rawTimeout)
 				r := dialRaw(t, a)
-				r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
+				r.write(oldHello(rawTimeout).Bytes())
 				return ended(r.conn)
 			}},
 		{"weighed sessions in a time", map[string]string{
 			"connection_throttle_tokens": "2", "connection_throttle_fill_time": "100000000", "connection_throttle_weight_enabled": "true",
 		}, func(t *testing.T, a string) string { // 6 tokens: a new session takes 3, a reconnecting one 2
-			first := openRaw(t, a, 20*time.Second)
-			again := dialRaw(t, a)
-			again.write(rawconn.Hello{Timeout: 20 * time.Second, Session: first.session, Password: first.password, Old: true}.Bytes())
-			out := fmt.Sprintln(again.readHandshake() == nil)
+			_, err := openRaw(t, a, rawTimeout).resume(a, rawTimeout)
+			out := fmt.Sprintln(err == nil)
 			r := dialRaw(t, a)
-			r.write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes())
+			r.write(oldHello(rawTimeout).Bytes())
 			return out + ended(r.conn)
 		}},
 		{"large requests", map[string]string{"largeRequestThreshold": "1000", "largeRequestMaxBytes": "5000"}, largeRequests},
 		{"a request's length", nil, func(t *testing.T, a string) string {
-			r := openRaw(t, a, 20*time.Second)
+			r := openRaw(t, a, rawTimeout)
 			_, err := r.conn.Write(binary.BigEndian.AppendUint32(nil, 0x100000))
 			testutil.Must(t, err)
 			return ended(r.conn)
@@ -81,35 +77,22 @@ func ended(c net.Conn) string {
 
 // tooMany connects until a connection is refused. Only an upper limit is
 // checked, because the connections of the four-letter words that found the
-// server serving may still be open. If the server closes a connection
-// immediately, dial, write or read may return the error.
+// server serving may still be open.
 func tooMany(t *testing.T, address string) string {
 	var open int
-	for open < 5 {
-		nc, err := net.DialTimeout("tcp", address, rawPatience)
-		if err != nil {
+	for ; open < 5; open++ {
+		if _, err := greet(t, address, oldHello(rawTimeout)); err != nil {
 			break
 		}
-		t.Cleanup(func() { _ = nc.Close() })
-		r := &raw{t: t, conn: nc}
-		if _, err := nc.Write(rawconn.Hello{Timeout: 20 * time.Second, Old: true}.Bytes()); err != nil {
-			break
-		}
-		if err := r.readHandshake(); err != nil {
-			break
-		}
-		open++
 	}
 	return fmt.Sprintf("refused after at most two: %t\n", open <= 2)
 }
 
 func largeRequests(t *testing.T, address string) string {
-	r := openRaw(t, address, 20*time.Second)
+	r := openRaw(t, address, rawTimeout)
 	var b strings.Builder
 	for i, size := range []int{500, 3000, 4500, 3000, 6000} {
-		create := proto.CreateRequest{Path: fmt.Sprintf("/n%d", i), Data: make([]byte, size), ACL: proto.WorldAnyone()}
-		r.write(append(proto.RequestHeader{Xid: int32(i + 1), Op: proto.OpCreate}.Append(nil), create.Append(nil, proto.OpCreate)...))
-		answer, err := r.read()
+		answer, err := r.exchange(proto.OpCreate, createBody(fmt.Sprintf("/n%d", i), make([]byte, size), 0))
 		if err != nil {
 			fmt.Fprintf(&b, "%d bytes: the connection ends\n", size)
 			break

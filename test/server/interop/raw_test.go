@@ -19,6 +19,7 @@ import (
 type raw struct {
 	t    *testing.T
 	conn net.Conn
+	xid  int32 // of the last request
 
 	session  int64
 	timeout  int32
@@ -30,20 +31,44 @@ type raw struct {
 // rawPatience limits the time of each read.
 const rawPatience = 30 * time.Second
 
+// rawTimeout is the session timeout of raw clients, which do not send pings.
+const rawTimeout = 20 * time.Second
+
 func dialRaw(t *testing.T, address string) *raw {
 	t.Helper()
 	return &raw{t: t, conn: rawconn.Dial(t, address, 0)}
 }
 
+// oldHello returns the handshake of an old client for a new session.
+func oldHello(timeout time.Duration) rawconn.Hello { return rawconn.Hello{Timeout: timeout, Old: true} }
+
+// greet connects, sends a handshake and reads the answer. If the server closes the
+// connection immediately, dial, write or read may return the error.
+func greet(t *testing.T, address string, hello rawconn.Hello) (r *raw, err error) {
+	r = &raw{t: t}
+	if r.conn, err = net.DialTimeout("tcp", address, rawPatience); err != nil {
+		return r, err
+	}
+	t.Cleanup(func() { _ = r.conn.Close() })
+	if _, err := r.conn.Write(rawconn.Frame(hello.Bytes())); err != nil {
+		return r, err
+	}
+	return r, r.readHandshake()
+}
+
 // openRaw returns a raw client with its own session.
 func openRaw(t *testing.T, address string, timeout time.Duration) *raw {
 	t.Helper()
-	r := dialRaw(t, address)
-	r.write(rawconn.Hello{Timeout: timeout, Old: true}.Bytes())
-	if err := r.readHandshake(); err != nil || r.session == 0 {
+	r, err := greet(t, address, oldHello(timeout))
+	if err != nil || r.session == 0 {
 		t.Fatalf("session 0x%x, %v", r.session, err)
 	}
 	return r
+}
+
+// resume asks for the client's session on another connection.
+func (r *raw) resume(address string, timeout time.Duration) (*raw, error) {
+	return greet(r.t, address, rawconn.Hello{Timeout: timeout, Session: r.session, Password: r.password, Old: true})
 }
 
 // write sends one frame.
@@ -66,6 +91,10 @@ func (r *raw) readHandshake() error {
 	if err != nil {
 		return err
 	}
+	return r.decodeHandshake(frame)
+}
+
+func (r *raw) decodeHandshake(frame []byte) error {
 	d := jute.NewDecoder(frame)
 	_ = d.Int()
 	r.timeout, r.session, r.password = d.Int(), d.Long(), d.Buffer()
@@ -73,10 +102,33 @@ func (r *raw) readHandshake() error {
 	return d.Err()
 }
 
-// send sends a request.
-func (r *raw) send(xid int32, op proto.Op, body []byte) {
+// next returns the next request and its xid. The first one has the xid 1.
+func (r *raw) next(op proto.Op, body []byte) (payload []byte, xid int32) {
+	switch op {
+	case proto.OpPing:
+		xid = proto.XidPing
+	case proto.OpAuth:
+		xid = proto.XidAuth
+	default:
+		r.xid++
+		xid = r.xid
+	}
+	return append(jute.AppendInt(jute.AppendInt(nil, xid), int32(op)), body...), xid
+}
+
+// send sends a request, and returns its xid.
+func (r *raw) send(op proto.Op, body []byte) int32 {
 	r.t.Helper()
-	r.write(append(jute.AppendInt(jute.AppendInt(nil, xid), int32(op)), body...))
+	payload, xid := r.next(op, body)
+	r.write(payload)
+	return xid
+}
+
+// exchange sends a request and reads a frame. The connection may already be closed.
+func (r *raw) exchange(op proto.Op, body []byte) ([]byte, error) {
+	payload, _ := r.next(op, body)
+	_, _ = r.conn.Write(rawconn.Frame(payload)) // if the connection is closed, read returns the error
+	return r.read()
 }
 
 type answer struct {
@@ -102,15 +154,30 @@ func (r *raw) receive() answer {
 	}
 }
 
-// call sends a request and fails the test unless the request succeeds.
-func (r *raw) call(xid int32, op proto.Op, body []byte) answer {
+// ask sends a request, and returns its answer.
+func (r *raw) ask(op proto.Op, body []byte) answer {
 	r.t.Helper()
-	r.send(xid, op, body)
-	a := r.receive()
-	if a.Xid != xid || a.Err != proto.OK {
+	xid, a := r.send(op, body), r.receive()
+	if a.Xid != xid {
 		r.t.Fatalf("%v: answer %+v to xid %d", op, a.ReplyHeader, xid)
 	}
 	return a
+}
+
+// expect is like ask, but fails the test unless the answer has a code. An error has no body.
+func (r *raw) expect(code proto.Code, op proto.Op, body []byte) answer {
+	r.t.Helper()
+	a := r.ask(op, body)
+	if a.Err != code || code != proto.OK && len(a.body) != 0 {
+		r.t.Fatalf("%v: answer %+v, want %v", op, a, code)
+	}
+	return a
+}
+
+// call sends a request that must succeed.
+func (r *raw) call(op proto.Op, body []byte) answer {
+	r.t.Helper()
+	return r.expect(proto.OK, op, body)
 }
 
 // wantClosed fails the test unless the server closes the connection without
@@ -141,6 +208,27 @@ func setBody(path string, data []byte) []byte {
 	return jute.AppendInt(jute.AppendBuffer(jute.AppendString(nil, path), data), -1)
 }
 
+// pathText returns the body of a request that has only a path.
+func pathText(path string) []byte { return jute.AppendString(nil, path) }
+
+// A request is an operation with its body. It can also be part of a multi.
+type request struct {
+	op   proto.Op
+	body []byte
+}
+
+func multiBody(ops ...request) []byte {
+	var b []byte
+	for _, o := range ops {
+		b = append(multiHeader(b, int32(o.op), false), o.body...)
+	}
+	return multiHeader(b, -1, true)
+}
+
+func checkBody(path string, version int32) []byte {
+	return jute.AppendInt(jute.AppendString(nil, path), version)
+}
+
 // dataOf returns the data in the answer to getData.
 func dataOf(a answer) []byte { return jute.NewDecoder(a.body).Buffer() }
 
@@ -159,4 +247,15 @@ func sameBytes(t *testing.T, what string, got, want []byte) {
 	if !bytes.Equal(got, want) {
 		t.Errorf("%s: %d bytes % x, want %d bytes % x", what, len(got), got[:min(40, len(got))], len(want), want[:min(40, len(want))])
 	}
+}
+
+// nextData decodes a part of the answer to a multiRead, which must be that of a successful getData.
+func nextData(t *testing.T, d *jute.Decoder) string {
+	t.Helper()
+	if op, done, code := d.Int(), d.Bool(), d.Int(); op != int32(proto.OpGetData) || done || code != 0 {
+		t.Fatalf("a part of the answer has the header %d %v %d", op, done, code)
+	}
+	data := d.Buffer()
+	new(proto.Stat).Decode(d)
+	return string(data)
 }

@@ -26,7 +26,7 @@ func (p program) readOnly(t *testing.T, connected string) {
 	t.Helper()
 	e := setup{config: settings{"localSessionsEnabled": "true", "readonlymode.enabled": "true"}}.start(t, ours, ours, ours)
 	writer := openRaw(t, e.Addr(1), rawTimeout)
-	writer.call(1, proto.OpCreate, createBody("/ro", []byte("x"), 0))
+	writer.call(proto.OpCreate, createBody("/ro", []byte("x"), 0))
 	e.WaitLevel()
 	e.Kill(1)
 	e.Kill(2)

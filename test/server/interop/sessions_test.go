@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/jute"
@@ -49,7 +51,7 @@ func TestSessionKinds(t *testing.T) {
 				if x.readOnly {
 					s.readOnly(x.local)
 				}
-				return strings.Join(s.lines, "\n")
+				return s.String()
 			}}
 			t.Run("zkctl", func(t *testing.T) { c.with(t, servers.start(t, ours, ours, ours)) })
 			t.Run("apache", func(t *testing.T) { c.with(t, servers.start(t, apache, apache, apache)) })
@@ -69,43 +71,38 @@ func TestSessionKinds(t *testing.T) {
 
 // A sessionScript sends requests to an ensemble and records the answers.
 type sessionScript struct {
+	transcript
 	t     *testing.T
 	e     *ensemble.Ensemble
-	lines []string
-	xid   int32
 	base  int64 // other zxids are recorded relative to this one
 	paths int
 }
 
-func (s *sessionScript) note(format string, args ...any) {
-	s.lines = append(s.lines, fmt.Sprintf(format, args...))
+// again returns the handshake that resumes the client's session.
+func (r *raw) again(readOnly bool) rawconn.Hello {
+	return rawconn.Hello{Session: r.session, Password: r.password, ReadOnly: readOnly}
 }
 
-// newHandshake returns the connect request of version 3.4 and later.
-func newHandshake(session int64, password []byte, readOnly bool) []byte {
-	return rawconn.Hello{Timeout: rawTimeout, Session: session, Password: password, ReadOnly: readOnly}.Bytes()
-}
-
-// handshake sends a handshake and records the answer. It returns nil if there
-// is no session.
-func (s *sessionScript) handshake(what string, sid int, frame []byte) *raw {
+// handshake sends a handshake, by default with rawTimeout, and records the answer.
+// It returns nil if there is no session.
+func (s *sessionScript) handshake(what string, sid int, hello rawconn.Hello) *raw {
 	s.t.Helper()
 	r := dialRaw(s.t, s.e.Addr(sid))
-	r.write(frame)
+	hello.Timeout = cmp.Or(hello.Timeout, rawTimeout)
+	r.write(hello.Bytes())
 	got, err := r.read()
 	if err != nil {
-		s.note("%s: closed", what)
+		s.say("%s: closed", what)
 		return nil
 	}
 	d := jute.NewDecoder(got)
 	if len(got) == proto.ReplyHeaderSize {
-		s.note("%s: header %d %s %d", what, d.Int(), s.relative(d.Long()), d.Int())
+		s.say("%s: header %d %s %d", what, d.Int(), s.relative(d.Long()), d.Int())
 		_ = r.conn.Close()
 		return nil
 	}
-	_ = d.Int()
-	r.timeout, r.session, r.password = d.Int(), d.Long(), d.Buffer()
-	s.note("%s: timeout %d, a session %v, password %v, then % x", what, r.timeout, r.session != 0, len(r.password), d.Rest())
+	testutil.Must(s.t, r.decodeHandshake(got))
+	s.say("%s: timeout %d, a session %v, password %v, then % x", what, r.timeout, r.session != 0, len(r.password), r.readOnly)
 	if r.session == 0 {
 		r.wantClosed("after a refusal")
 		return nil
@@ -123,67 +120,50 @@ func (s *sessionScript) relative(zxid int64) string {
 // ask sends a request and records the answer.
 func (s *sessionScript) ask(r *raw, op proto.Op, body []byte) answer {
 	s.t.Helper()
-	s.xid++
-	r.send(s.xid, op, body)
-	a := r.receive()
-	s.noteAnswer(op, a)
-	if a.Xid != s.xid {
-		s.t.Errorf("%v: answer to %d, want %d", op, a.Xid, s.xid)
-	}
-	return a
-}
-
-func (s *sessionScript) noteAnswer(op proto.Op, a answer) {
-	text := ""
+	a, text := r.ask(op, body), ""
 	if op == proto.OpMulti {
 		text = fmt.Sprintf(" % x", a.body)
 	}
-	s.note("%v: %d, %s, %d bytes%s", op, a.Err, s.relative(a.Zxid), len(a.body), text)
+	s.say("%v: %d, %s, %d bytes%s", op, a.Err, s.relative(a.Zxid), len(a.body), text)
+	return a
 }
 
 // moved sends requests through one server for sessions that have moved to
 // another server. None takes effect. Apache answers some of them, while zkctl
 // closes the former connection at once.
 func (s *sessionScript) moved(what string, from, to int) {
-	s.note("-- moved %s", what)
-	first := s.handshake("new", from, newHandshake(0, make([]byte, 16), false))
+	s.say("-- moved %s", what)
+	first := s.handshake("new", from, rawconn.Hello{})
 	s.ask(first, proto.OpCreate, createBody(s.next(), nil, 0))
 	closes := strings.Contains(s.word(from, fourletter.Srvr), "zkctl")
 	closes = closes && (from == s.e.WaitLeader() || strings.Contains(s.word(to, fourletter.Srvr), "zkctl"))
-	for _, request := range []struct {
-		op   proto.Op
-		body []byte
-	}{
+	for _, q := range []request{
 		{proto.OpExists, pathWatch("/", false)},
 		{proto.OpPing, nil},
-		{proto.OpSync, jute.AppendString(nil, "/")},
+		{proto.OpSync, pathText("/")},
 		{proto.OpCreate, createBody("/moved", nil, 0)},
 		{proto.OpCreate, createBody("/moved", nil, ephemeralFlag)},
 		{proto.OpCreate, createBody("moved", nil, 0)},
 		{proto.OpCreate, createBody("moved", nil, 77)},
 		{proto.OpCreateTTL, jute.AppendLong(createBody("/moved", nil, 5), 1000)},
 		{proto.OpCreateTTL, jute.AppendLong(createBody("/moved", nil, 0), 1000)},
-		{proto.OpDelete, jute.AppendInt(jute.AppendString(nil, "moved"), -1)},
+		{proto.OpDelete, checkBody("moved", -1)},
 		{proto.OpSetData, setBody("moved", nil)},
-		{proto.OpMulti, multiOf(nil, 0)},
-		{proto.OpMulti, multiOf([]string{"/moved"}, 0)},
+		{proto.OpMulti, multiBody()},
+		{proto.OpMulti, multiBody(request{proto.OpCreate, createBody("/moved", nil, 0)})},
 		{proto.OpMulti, []byte{1}},
 	} {
-		r := s.handshake("new", from, newHandshake(0, make([]byte, 16), false))
-		again := s.handshake("moves", to, newHandshake(r.session, r.password, false))
+		r := s.handshake("new", from, rawconn.Hello{})
+		again := s.handshake("moves", to, r.again(false))
 		if closes {
 			r.wantClosed("after the session has moved")
 		} else {
-			r.send(1, request.op, request.body)
-			_, _ = r.read() // an answer, or the end of the connection
+			_, _ = r.exchange(q.op, q.body) // an answer, or the end of the connection
 		}
-		again.write(jute.AppendInt(jute.AppendInt(nil, 1<<20), int32(proto.OpCloseSession)))
-		if a := again.receive(); a.Err != proto.OK {
-			s.t.Errorf("closeSession: %v", a.Err)
-		}
+		again.call(proto.OpCloseSession, nil)
 		again.wantClosed("after closeSession")
 	}
-	last := s.handshake("new", to, newHandshake(0, make([]byte, 16), false))
+	last := s.handshake("new", to, rawconn.Hello{})
 	if a := s.ask(last, proto.OpExists, pathWatch("/moved", false)); a.Err != proto.ErrNoNode {
 		s.t.Errorf("a write of a former connection was executed: %v", a.Err)
 	}
@@ -195,47 +175,41 @@ func (s *sessionScript) next() string {
 	return fmt.Sprintf("/p%03d", s.paths)
 }
 
-func multiOf(paths []string, flags int32) []byte {
-	var b []byte
-	for _, path := range paths {
-		b = append(multiHeader(b, int32(proto.OpCreate), false), createBody(path, nil, flags)...)
-	}
-	return multiHeader(b, -1, true)
-}
-
 // local tests the local sessions of one server.
 func (s *sessionScript) local(what string, sid int) {
-	s.note("-- %s", what)
+	s.say("-- %s", what)
 	other := sid%3 + 1
-	r := s.handshake("new", sid, newHandshake(0, make([]byte, 16), false))
+	r := s.handshake("new", sid, rawconn.Hello{})
 	s.base = s.ask(r, proto.OpCreate, createBody(s.next(), nil, 0)).Zxid
-	s.handshake("again, here", sid, newHandshake(r.session, r.password, false))
+	s.handshake("again, here", sid, r.again(false))
 	r.wantClosed("taken over")
-	s.handshake("again, elsewhere", other, newHandshake(r.session, r.password, false))
-	s.handshake("wrong password", sid, newHandshake(r.session, make([]byte, 16), false))
-	again := s.handshake("again, here", sid, newHandshake(r.session, r.password, false))
-	s.ask(again, proto.OpSync, jute.AppendString(nil, "/"))
-	s.ask(again, proto.OpMulti, multiOf([]string{s.next()}, 0))
+	s.handshake("again, elsewhere", other, r.again(false))
+	s.handshake("wrong password", sid, rawconn.Hello{Session: r.session})
+	again := s.handshake("again, here", sid, r.again(false))
+	s.ask(again, proto.OpSync, pathText("/"))
+	s.ask(again, proto.OpMulti, multiBody(request{proto.OpCreate, createBody(s.next(), nil, 0)}))
 	s.ask(again, proto.OpCreateContainer, createBody(s.next(), nil, ephemeralFlag))
 	s.ask(again, proto.OpCreateTTL, jute.AppendLong(createBody(s.next(), nil, ephemeralFlag), -1))
 	s.ask(again, proto.OpCreate, createBody(s.next(), nil, 77))
 	s.ask(again, proto.OpCloseSession, nil)
 	again.wantClosed("after closeSession")
-	s.handshake("after its end", sid, newHandshake(r.session, r.password, false))
+	s.handshake("after its end", sid, r.again(false))
 
 	s.ephemeral(sid, other, func(r *raw) { s.ask(r, proto.OpCreate, createBody(s.next(), nil, ephemeralFlag)) })
 	s.ephemeral(sid, other, func(r *raw) { s.ask(r, proto.OpCreate2, createBody(s.next(), nil, 3)) })
-	s.ephemeral(sid, other, func(r *raw) { s.ask(r, proto.OpMulti, multiOf([]string{s.next()}, ephemeralFlag)) })
+	s.ephemeral(sid, other, func(r *raw) {
+		s.ask(r, proto.OpMulti, multiBody(request{proto.OpCreate, createBody(s.next(), nil, ephemeralFlag)}))
+	})
 }
 
 // ephemeral creates an ephemeral znode in a local session.
-func (s *sessionScript) ephemeral(sid, other int, request func(*raw)) {
-	r := s.handshake("new", sid, newHandshake(0, make([]byte, 16), false))
+func (s *sessionScript) ephemeral(sid, other int, create func(*raw)) {
+	r := s.handshake("new", sid, rawconn.Hello{})
 	s.base = s.ask(r, proto.OpCreate, createBody(s.next(), nil, 0)).Zxid
-	request(r)
-	request(r)
+	create(r)
+	create(r)
 	s.ask(r, proto.OpExists, pathWatch("/zookeeper", false))
-	if r = s.handshake("then elsewhere", other, newHandshake(r.session, r.password, false)); r != nil {
+	if r = s.handshake("then elsewhere", other, r.again(false)); r != nil {
 		s.base = 0 // with zkctl, the handshake has used a zxid
 		s.base = s.ask(r, proto.OpSetData, setBody("/zookeeper", nil)).Zxid
 		s.ask(r, proto.OpCloseSession, nil)
@@ -256,16 +230,16 @@ func (s *sessionScript) word(sid int, word string) string {
 func (s *sessionScript) wordLines(sid int, word string, begin ...string) {
 	for line := range strings.Lines(s.word(sid, word)) {
 		if slices.ContainsFunc(begin, func(b string) bool { return strings.HasPrefix(line, b) }) {
-			s.note("%s: %s", word, strings.TrimSpace(line))
+			s.say("%s: %s", word, strings.TrimSpace(line))
 		}
 	}
 }
 
 // readOnly stops two of three servers and starts them again.
 func (s *sessionScript) readOnly(local bool) {
-	s.note("-- without a quorum")
+	s.say("-- without a quorum")
 	sid := s.e.Follower()
-	writer := s.handshake("new", sid, newHandshake(0, make([]byte, 16), true))
+	writer := s.handshake("new", sid, rawconn.Hello{ReadOnly: true})
 	s.ask(writer, proto.OpCreate, createBody("/ro", []byte("x"), 0))
 	s.base = s.ask(writer, proto.OpCreate, createBody("/e", nil, ephemeralFlag)).Zxid
 	for other := 1; other <= 3; other++ {
@@ -279,41 +253,35 @@ func (s *sessionScript) readOnly(local bool) {
 	s.wordLines(sid, fourletter.Stat, "READ-ONLY", "Mode")
 	s.wordLines(sid, fourletter.Mntr, "zk_server_state")
 
-	s.handshake("an old client", sid, rawconn.Hello{Timeout: 10 * time.Second, Old: true}.Bytes())
-	s.handshake("a client that writes", sid, newHandshake(0, make([]byte, 16), false))
-	s.handshake("a global session", sid, newHandshake(writer.session, writer.password, true))
-	s.handshake("a global session, wrong password", sid, newHandshake(writer.session, make([]byte, 16), true))
-	s.handshake("ahead", sid, rawconn.Hello{Zxid: s.base + 1, Timeout: 10 * time.Second, ReadOnly: true}.Bytes())
-	s.handshake("an unknown session, wrong password", sid, newHandshake(77, make([]byte, 16), true))
-	s.handshake("an unknown session", sid, newHandshake(77, password(77), true))
-	r := s.handshake("new", sid, newHandshake(0, make([]byte, 16), true))
+	s.handshake("an old client", sid, rawconn.Hello{Timeout: 10 * time.Second, Old: true})
+	s.handshake("a client that writes", sid, rawconn.Hello{})
+	s.handshake("a global session", sid, writer.again(true))
+	s.handshake("a global session, wrong password", sid, rawconn.Hello{Session: writer.session, ReadOnly: true})
+	s.handshake("ahead", sid, rawconn.Hello{Zxid: s.base + 1, Timeout: 10 * time.Second, ReadOnly: true})
+	s.handshake("an unknown session, wrong password", sid, rawconn.Hello{Session: 77, ReadOnly: true})
+	password := session.Password(77)
+	s.handshake("an unknown session", sid, rawconn.Hello{Session: 77, Password: password[:], ReadOnly: true})
+	r := s.handshake("new", sid, rawconn.Hello{ReadOnly: true})
 	if (r != nil) != local {
 		s.t.Errorf("a new session %v, local sessions %v", r != nil, local)
 	}
 	if r != nil {
 		s.readOnlyRequests(r)
-		r = s.handshake("again", sid, newHandshake(r.session, r.password, true))
+		r = s.handshake("again", sid, r.again(true))
 		s.ask(r, proto.OpCloseSession, nil)
 		r.wantClosed("after closeSession")
-		s.handshake("after its end", sid, newHandshake(r.session, r.password, true))
-		r = s.handshake("new", sid, newHandshake(0, make([]byte, 16), true))
+		s.handshake("after its end", sid, r.again(true))
+		r = s.handshake("new", sid, rawconn.Hello{ReadOnly: true})
 	}
 	s.e.RestartAll()
 	if r != nil {
 		r.wantClosed("with a quorum")
 	}
-	s.note("isro: %s", s.word(sid, fourletter.Isro))
+	s.say("isro: %s", s.word(sid, fourletter.Isro))
 	s.wordLines(sid, fourletter.Srvr, "READ-ONLY")
-	again := s.handshake("the writer's session", sid, newHandshake(writer.session, writer.password, true))
-	s.xid++
-	again.call(s.xid, proto.OpGetData, pathWatch("/e", false))
-	s.xid++
-	again.call(s.xid, proto.OpSetData, setBody("/e", []byte("y")))
-}
-
-func password(id int64) []byte {
-	p := session.Password(id)
-	return p[:]
+	again := s.handshake("the writer's session", sid, writer.again(true))
+	again.call(proto.OpGetData, pathWatch("/e", false))
+	again.call(proto.OpSetData, setBody("/e", []byte("y")))
 }
 
 // readOnlyRequests sends one request of each kind.
@@ -322,9 +290,9 @@ func (s *sessionScript) readOnlyRequests(r *raw) {
 		s.ask(r, op, pathWatch("/ro", true))
 	}
 	s.ask(r, proto.OpExists, pathWatch("/none", true))
-	s.ask(r, proto.OpGetACL, jute.AppendString(nil, "/ro"))
-	s.ask(r, proto.OpGetEphemerals, jute.AppendString(nil, "/"))
-	s.ask(r, proto.OpGetAllChildrenNumber, jute.AppendString(nil, "/ro"))
+	s.ask(r, proto.OpGetACL, pathText("/ro"))
+	s.ask(r, proto.OpGetEphemerals, pathText("/"))
+	s.ask(r, proto.OpGetAllChildrenNumber, pathText("/ro"))
 	s.ask(r, proto.OpWhoAmI, nil)
 	for _, op := range []proto.Op{
 		proto.OpCreate, proto.OpCreate2, proto.OpCreateContainer, proto.OpCreateTTL, proto.OpDelete,
@@ -332,8 +300,5 @@ func (s *sessionScript) readOnlyRequests(r *raw) {
 	} {
 		s.ask(r, op, createBody("/new", nil, 0))
 	}
-	r.send(proto.XidPing, proto.OpPing, nil)
-	if a := r.receive(); a.Xid != proto.XidPing || a.Err != proto.OK {
-		s.t.Errorf("ping: %+v", a)
-	}
+	r.call(proto.OpPing, nil)
 }

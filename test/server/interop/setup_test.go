@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"fmt"
 	"maps"
 	"os/exec"
 	"slices"
@@ -77,6 +78,11 @@ func (s setup) everywhere(t *testing.T, test func(*testing.T, *ensemble.Ensemble
 	s.both(t, test)
 	t.Run("apache", func(t *testing.T) { test(t, s.start(t, apache)) })
 }
+
+// A transcript records what servers answer.
+type transcript struct{ strings.Builder }
+
+func (t *transcript) say(format string, args ...any) { fmt.Fprintf(t, format+"\n", args...) }
 
 // A comparison plays the same with several ensembles. All must give the transcript of the first one.
 type comparison struct {
