@@ -12,13 +12,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/fetch"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -56,7 +54,7 @@ func adminAsk(t *testing.T, method, addr, command string, body io.Reader) (*http
 func TestAdminRoles(t *testing.T) {
 	e := startWithAdmin(t, ensemble.Options{Servers: 2, Observers: 1, Config: map[string]string{"admin.enableServer": "true"}})
 	for sid := 1; sid <= e.Len(); sid++ {
-		useFromAll(t, e.Addr(sid), sid == 1)
+		useServer(t, e, sid, true)
 	}
 	for sid := 1; sid <= e.Len(); sid++ {
 		role := e.Status(sid).Role
@@ -70,20 +68,21 @@ func TestAdminRoles(t *testing.T) {
 	}
 }
 
-// useFromAll creates a session with a watch and an ephemeral znode on a server.
-func useFromAll(t *testing.T, addr string, first bool) {
+// useServer opens a session with a watch on a server, and with an ephemeral znode if that is set. Server 1 must be the first.
+func useServer(t *testing.T, e *ensemble.Ensemble, sid int, ephemeral bool) *goClient {
 	t.Helper()
-	c := dialServer(t, addr)
-	var err error
-	if first {
-		_, err = c.Create("/a", nil, 0, zk.WorldACL(zk.PermAll))
+	c := dial(t, e.Addr(sid))
+	if sid == 1 {
+		c.create("/a", "data", 0)
 	} else {
-		_, err = c.Sync("/a")
+		c.sync()
 	}
+	if ephemeral {
+		c.create("/a/e", "", zk.FlagEphemeral|zk.FlagSequence)
+	}
+	_, _, _, err := c.GetW("/a")
 	testutil.Must(t, err)
-	gozk.Create(t, c, "/a/e", "", zk.FlagEphemeral|zk.FlagSequence)
-	_, _, _, err = c.GetW("/a")
-	testutil.Must(t, err)
+	return c
 }
 
 // recorded returns the recorded answers of Apache's servers by command.
@@ -151,15 +150,15 @@ func addFields(at string, v any, set map[string]bool) {
 // on all servers.
 func TestRestoreEnsemble(t *testing.T) {
 	e := startWithAdmin(t, ensemble.Options{Servers: 3, Config: map[string]string{"admin.enableServer": "true"}})
-	c := dialServer(t, e.Addrs()...)
-	gozk.Create(t, c, "/kept", "first", 0)
+	c := dial(t, e.Addrs()...)
+	c.create("/kept", "first", 0)
 	e.WaitLevel()
 	resp, snapshot := adminAsk(t, http.MethodGet, e.Addr(e.WaitLeader()), "snapshot?streaming=true", nil)
 	if resp.StatusCode != http.StatusOK {
 		t.Fatalf("%d: %s", resp.StatusCode, snapshot)
 	}
 	zxid := strings.TrimPrefix(resp.Header.Get("last_zxid"), "0x")
-	gozk.Create(t, c, "/later", "", 0)
+	c.create("/later", "", 0)
 	if resp, text := adminAsk(t, http.MethodPost, e.Addr(1), "restore", strings.NewReader(string(snapshot))); resp.StatusCode != http.StatusServiceUnavailable || !strings.Contains(string(text), "docs/backup.md") {
 		t.Fatalf("restore on a member: %d %s", resp.StatusCode, text)
 	}
@@ -172,27 +171,15 @@ func TestRestoreEnsemble(t *testing.T) {
 			if dir == "zkdatalog" || sid == 3 {
 				continue
 			}
-			testutil.Must(t, os.Mkdir(data, 0o755))
-			testutil.Must(t, os.WriteFile(filepath.Join(data, "snapshot."+zxid), snapshot, 0o644))
+			testutil.WriteFile(t, filepath.Join(data, "snapshot."+zxid), string(snapshot), 0o644)
 		}
 	}
 	e.RestartAll()
 	for sid := 1; sid <= e.Len(); sid++ {
-		wantRestored(t, e.Addr(sid))
-	}
-}
-
-func wantRestored(t *testing.T, addr string) {
-	t.Helper()
-	c := gozk.Client{Timeout: 10 * time.Second}.Dial(t, addr)
-	defer c.Close()
-	if data, _, err := c.Get("/kept"); err != nil || string(data) != "first" {
-		t.Errorf("%s: /kept holds %q, %v", addr, data, err)
-	}
-	if ok, _, err := c.Exists("/later"); ok || err != nil {
-		t.Errorf("%s: /later is there: %v, %v", addr, ok, err)
-	}
-	if _, err := c.Set("/kept", []byte("first"), -1); err != nil {
-		t.Error(err)
+		c := dial(t, e.Addr(sid))
+		if data, _ := c.get("/kept"); data != "first" || c.exists("/later") {
+			t.Errorf("server %d: /kept holds %q, and /later is there: %t", sid, data, c.exists("/later"))
+		}
+		c.set("/kept", "first")
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -85,9 +84,9 @@ func sortDeletions(lines []string) {
 // askAll sends requests that cause audit lines of every kind.
 func askAll(t *testing.T, addr string) {
 	t.Helper()
-	c := dialServer(t, addr)
+	c := dial(t, addr)
 	testutil.Must(t, c.AddAuth("digest", []byte("u:p")))
-	open, mine := zk.WorldACL(zk.PermAll), append(zk.DigestACL(zk.PermAll, "u", "p"), zk.WorldACL(zk.PermRead)...)
+	mine := append(zk.DigestACL(zk.PermAll, "u", "p"), zk.WorldACL(zk.PermRead)...)
 	must := func(_ any, err error) {
 		t.Helper()
 		testutil.Must(t, err)
@@ -120,19 +119,16 @@ func askAll(t *testing.T, addr string) {
 		&zk.CheckVersionRequest{Path: "/a", Version: -1}, &zk.DeleteRequest{Path: "/a/m", Version: -1}))
 	fails(c.Multi(&zk.CreateRequest{Path: "/a/m2", Acl: open}, &zk.DeleteRequest{Path: "/none", Version: -1}))
 	fails(c.IncrementalReconfig(nil, []string{"9"}, -1))
-	other := dialServer(t, addr)
+	other := dial(t, addr)
 	fails(other.Set("/a/mine", nil, -1))
 	must(create("/a/e2", zk.FlagEphemeral, open))
 	must(nil, c.Delete("/a/e2", -1))
 	other.Close()
 	c.Close()
-	done := dialServer(t, addr)
+	done := dial(t, addr)
 	ensemble.Eventually(t, "ephemerals to be gone", func() bool {
 		names, _, err := done.Children("/a")
 		return err == nil && !slices.Contains(names, "e")
 	})
 	done.Close()
 }
-
-// dialServer returns a client with a session on one of some servers.
-var dialServer = gozk.Client{Timeout: 10 * time.Second}.Connect

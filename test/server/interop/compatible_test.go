@@ -2,7 +2,6 @@ package interop
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -57,10 +56,7 @@ func TestCompatibleWith34(t *testing.T) {
 	for i := range znodes {
 		r.call(proto.OpCreate, createBody(fmt.Sprint("/n", i), numbered(i), 0))
 	}
-	ensemble.Eventually(t, "a snapshot", func() bool {
-		files, _ := filepath.Glob(filepath.Join(e.Dir(1), "zkdata/version-2/snapshot.*"))
-		return len(files) > 1
-	})
+	ensemble.Eventually(t, "a snapshot", func() bool { return len(inOrder(t, e.Dir(1), "snapshot")) > 1 })
 	wantAnswersOf34(t, "zkctl", e.Addr(1))
 
 	// Each part of this multi grows by its sequence number and more, so that only the transaction is too long for 3.4.
@@ -75,9 +71,7 @@ func TestCompatibleWith34(t *testing.T) {
 	r.call(proto.OpCloseSession, nil)
 	ensemble.Eventually(t, "the log to say why writes are refused", func() bool { return strings.Contains(e.Log(1), "compatibleWith is removed") })
 
-	e.Kill(1)
-	k.set(1, apache34)
-	e.RestartAll()
+	k.swap(e, apache34)
 	if n := e.Status(1).NodeCount; n != znodes+6 { // /last, the root twice, and /zookeeper with two children
 		t.Errorf("3.4 has %d znodes, want %d", n, znodes+6)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
@@ -91,13 +92,8 @@ func newDirectories(t *testing.T, line kind, method string) *directories {
 // suffix of its name.
 func (d *directories) fill(dir, suffix string) {
 	d.t.Helper()
-	found, now := newestSnapshot(d.t, d.e), ""
-	createMany(d.t, d.c.goClient, dir, 250)
-	ensemble.Eventually(d.t, "a snapshot of this kind", func() bool {
-		now = newestSnapshot(d.t, d.e)
-		return now != found
-	})
-	if got := now[len("snapshot.")+len(zxidOfName(now)):]; got != suffix {
+	now := nextSnapshot(d.t, d.e, func() { createMany(d.t, d.c.goClient, dir, 250) })
+	if now != storage.SnapshotName(zxidOf(now))+suffix {
 		d.t.Errorf("the snapshot is %s, want the suffix %q", now, suffix)
 	}
 	d.t.Logf("%s wrote %s", d.k.of(1), now)

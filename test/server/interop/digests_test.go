@@ -82,7 +82,7 @@ func mismatchZxid(line string) int64 {
 // this digest.
 func ahead(t *testing.T, dir string, zxid int64) bool {
 	t.Helper()
-	files := inOrder(t, filepath.Join(dir, "zkdata", "version-2", "snapshot.*"))
+	files := inOrder(t, dir, "snapshot")
 	for i, file := range slices.Backward(files) { // there may be thousands
 		if zxidOf(file) > zxid {
 			continue
@@ -145,7 +145,7 @@ func matchesDigest(t *testing.T, dir string, tr *tree.Tree, info storage.Snapsho
 // replay applies the transactions of a server's log after one zxid, up to another. It returns the next one, or nil.
 func replay(t *testing.T, dir string, tr *tree.Tree, after, upTo int64) *txn.Txn {
 	t.Helper()
-	for _, file := range inOrder(t, filepath.Join(dir, "zk*", "version-2", "log.*")) {
+	for _, file := range inOrder(t, dir, "log") {
 		l, err := storage.OpenLog(file)
 		testutil.Must(t, err)
 		defer l.Close()
@@ -163,15 +163,15 @@ func replay(t *testing.T, dir string, tr *tree.Tree, after, upTo int64) *txn.Txn
 	return nil
 }
 
-// inOrder returns the logs or snapshots that match a pattern, the oldest first.
-func inOrder(t *testing.T, pattern string) []string {
+// inOrder returns the files of a kind, "log" or "snapshot", below a server's directory, the oldest first.
+func inOrder(t *testing.T, dir, kind string) []string {
 	t.Helper()
-	files := testutil.Glob(t, pattern, 0)
+	files := testutil.Glob(t, filepath.Join(dir, "zk*", "version-2", kind+".*"), 0)
 	slices.SortFunc(files, func(a, b string) int { return cmp.Compare(zxidOf(a), zxidOf(b)) })
 	return files
 }
 
-// zxidOf returns the zxid in the name of a log file.
+// zxidOf returns the zxid in the name of a log or a snapshot.
 func zxidOf(file string) int64 {
 	_, zxid := storage.ParseName(filepath.Base(file))
 	return zxid

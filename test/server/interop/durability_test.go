@@ -4,9 +4,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/go-zookeeper/zk"
@@ -15,94 +14,19 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-// A load is a set of clients that create znodes below /load, and the writes
-// that were acknowledged.
-type load struct {
-	mu    sync.Mutex
-	acked []string
-	count atomic.Int64
-	stop  chan struct{}
-	done  sync.WaitGroup
-}
-
-// startLoad starts a client for every server. The clients write until the load
-// is ended.
-func startLoad(t *testing.T, e *ensemble.Ensemble) *load {
-	t.Helper()
-	dial(t, e.Addr(1)).create("/load", "", 0)
-	l := &load{stop: make(chan struct{})}
-	for sid := 1; sid <= e.Len(); sid++ {
-		for i := range 2 {
-			c := dial(t, e.Addr(sid))
-			l.done.Go(func() { l.write(c, fmt.Sprintf("/load/%d.%d.", sid, i)) })
-		}
-	}
-	return l
-}
-
-func (l *load) write(c *goClient, prefix string) {
-	for n := 0; ; n++ {
-		select {
-		case <-l.stop:
-			return
-		default:
-		}
-		path := fmt.Sprint(prefix, n)
-		if _, err := c.Create(path, []byte(path), 0, open); err == nil {
-			l.mu.Lock()
-			l.acked = append(l.acked, path)
-			l.mu.Unlock()
-			l.count.Add(1)
-		}
-	}
-}
-
-// wait waits until this many more writes have been acknowledged.
-func (l *load) wait(t *testing.T, more int64) {
-	t.Helper()
-	goal := l.count.Load() + more
-	ensemble.Eventually(t, fmt.Sprint(more, " writes"), func() bool { return l.count.Load() >= goal })
-}
-
-func (l *load) end() {
-	close(l.stop)
-	l.done.Wait()
-}
-
-// check checks that every server has all acknowledged writes.
-func (l *load) check(t *testing.T, e *ensemble.Ensemble) {
-	t.Helper()
-	for sid := 1; sid <= e.Len(); sid++ {
-		c := dial(t, e.Addr(sid))
-		c.sync()
-		names, _, err := c.Children("/load")
-		testutil.Must(t, err)
-		there := make(map[string]bool, len(names))
-		for _, name := range names {
-			there["/load/"+name] = true
-		}
-		for _, path := range l.acked {
-			if !there[path] {
-				t.Errorf("server %d has lost %s, which was acknowledged", sid, path)
-			}
-		}
-		t.Logf("server %d: %d znodes, %d acknowledged", sid, len(there), len(l.acked))
-	}
-}
-
 // All servers are killed at once under load, and no acknowledged write is lost.
 // Snapshots are taken all the time.
 func TestAllKilledUnderLoad(t *testing.T) {
 	both(t, func(t *testing.T, e *ensemble.Ensemble) {
-		l := startLoad(t, e)
+		ws := startLoad(t, e, 2)
 		for range 3 {
-			l.wait(t, 200)
+			ws.wait(t, 200)
 			e.KillAll()
 			e.RestartAll()
 		}
-		l.wait(t, 50)
-		l.end()
-		l.check(t, e)
+		ws.wait(t, 50)
+		ws.end(t)
+		ws.check(t, sameTrees(t, e))
 	})
 }
 
@@ -111,28 +35,23 @@ func TestAllKilledUnderLoad(t *testing.T) {
 func TestManySnapshots(t *testing.T) {
 	for _, servers := range []int{1, 3} {
 		t.Run(fmt.Sprint(servers), func(t *testing.T) {
-			o := options(servers)
-			o.Config["snapCount"] = "50"
-			e := ensemble.Start(t, o)
-			l := startLoad(t, e)
+			e := setup{config: settings{"snapCount": "50"}}.start(t, slices.Repeat([]kind{ours}, servers)...)
+			ws := startLoad(t, e, 2)
 			for sid := 1; sid <= servers; sid++ {
-				l.wait(t, 500)
+				ws.wait(t, 500)
 				e.Stop(sid)
 				if servers > 1 {
-					l.wait(t, 100)
+					ws.wait(t, 100)
 				}
 				e.Restart(sid)
 				e.WaitAll()
 			}
-			l.wait(t, 100)
-			l.end()
+			ws.wait(t, 100)
+			ws.end(t)
 			e.KillAll()
 			e.RestartAll()
-			l.check(t, e)
-			snapshots, err := filepath.Glob(filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"))
-			if err != nil || len(snapshots) < 5 {
-				t.Errorf("snapshots %v, %v: want many", snapshots, err)
-			}
+			ws.check(t, sameTrees(t, e))
+			testutil.Glob(t, filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"), 5)
 		})
 	}
 }

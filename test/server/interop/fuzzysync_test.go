@@ -1,17 +1,11 @@
 package interop
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -67,36 +61,17 @@ func TestFuzzySyncOfApacheAlone(t *testing.T) {
 	e := newKinds(t, []kind{apache39, apache39, apache39}).start(t)
 	leader := e.WaitLeader()
 	follower, c := leader%3+1, dial(t, e.Addr(leader))
-	var written atomic.Int64
-	stop := make(chan struct{})
-	var writers sync.WaitGroup
-	for w := range 16 {
-		writers.Go(func() {
-			for n := 0; ; n++ {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				if _, err := c.Create(fmt.Sprintf("/common/%d-%d", w, n), nil, 0, zk.WorldACL(zk.PermAll)); err == nil {
-					written.Add(1)
-				}
-			}
-		})
-	}
-	end := sync.OnceFunc(func() { close(stop); writers.Wait() })
-	defer end()
+	ws := startLoad(t, e, 6)
 	for round := 0; !strings.Contains(e.Log(follower), "Digests are not matching"); round++ {
 		if round == 10 {
 			t.Fatal("no false alarm in 10 rounds: if Apache has fixed it, remove afterFuzzySync")
 		}
 		e.Kill(follower)
-		goal := 2*written.Load() + 1000 // too many for a DIFF
-		ensemble.Eventually(t, "the writes", func() bool { return written.Load() >= goal })
+		ws.wait(t, ws.count.Load()+1000) // too many for a DIFF
 		e.Restart(follower)
 		e.WaitServing(follower)
 	}
-	end()
+	ws.end(t)
 	c.create("/last", "", 0) // its digest shows that the trees are equal
 	sameTrees(t, e)
 	checkDigests(t, e)

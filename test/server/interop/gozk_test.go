@@ -13,14 +13,18 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
-// pace is the pause of a client between two attempts to connect.
+// connectPause is the pause of a client between two attempts to connect.
 const connectPause = 20 * time.Millisecond
 
-// A selector is a HostProvider that a test uses to select the server for a
-// client.
+// nowhere is an address on which nobody listens.
+const nowhere = "127.0.0.1:1"
+
+// A selector is a HostProvider that cycles through the servers that a test has
+// chosen for a client, starting with the first one.
 type selector struct {
-	mu      sync.Mutex
-	address string
+	mu        sync.Mutex
+	addresses []string
+	tries     int
 }
 
 func (h *selector) Init([]string) error { return nil }
@@ -30,13 +34,14 @@ func (h *selector) Next() (string, bool) {
 	<-time.After(connectPause)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.address, false // true would cause a pause of one second, even before the first attempt
+	h.tries++
+	return h.addresses[(h.tries-1)%len(h.addresses)], false // true would cause a pause of one second, even before the first attempt
 }
 
-func (h *selector) choose(address string) {
+func (h *selector) choose(addresses ...string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.address = address
+	h.addresses, h.tries = addresses, 0
 }
 
 // goClient is a connected go-zk client with its HostProvider.
@@ -50,11 +55,16 @@ type goClient struct {
 // machine.
 const sessionTimeout = 35 * time.Second
 
-// dial connects a go-zk client to one server.
-func dial(t *testing.T, address string) *goClient {
+// dial connects a go-zk client to one of some servers.
+func dial(t *testing.T, addresses ...string) *goClient {
 	t.Helper()
-	c := &goClient{t: t, selector: &selector{address: address}}
-	c.Conn = gozk.Client{Timeout: sessionTimeout, Hosts: c.selector}.Dial(t, address)
+	return dialWith(t, nil, addresses...)
+}
+
+func dialWith(t *testing.T, dialer zk.Dialer, addresses ...string) *goClient {
+	t.Helper()
+	c := &goClient{t: t, selector: &selector{addresses: addresses}}
+	c.Conn = gozk.Client{Timeout: sessionTimeout, Hosts: c.selector, Dialer: dialer}.Dial(t, addresses...)
 	c.waitSession()
 	return c
 }
@@ -326,43 +336,18 @@ func goWatches(t *testing.T, c, other *goClient) {
 func TestGoMovesWithSessionAndWatches(t *testing.T) {
 	e := ensemble.Start(t, options(3))
 	leader := e.WaitLeader()
-	follower, home := e.Follower(), 0
-	for sid := 1; sid <= 3; sid++ {
-		if sid != leader && sid != follower {
-			home = sid
-		}
-	}
+	follower := e.Follower()
+	home := 6 - leader - follower
 	c, other := dial(t, e.Addr(home)), dial(t, e.Addr(leader))
-	for _, path := range []string{"/data", "/children", "/gone", "/meanwhile"} {
-		other.create(path, "", 0)
-	}
-	c.sync()
 	c.create("/mine", "", zk.FlagEphemeral)
 	session := c.SessionID()
-	_, _, data, err := c.GetW("/data")
-	wantErr(t, "GetW", err, nil)
-	_, _, children, err := c.ChildrenW("/children")
-	wantErr(t, "ChildrenW", err, nil)
-	_, _, created, err := c.ExistsW("/created")
-	wantErr(t, "ExistsW", err, nil)
-	_, _, gone, err := c.GetW("/gone")
-	wantErr(t, "GetW", err, nil)
-	_, _, meanwhile, err := c.GetW("/meanwhile")
-	wantErr(t, "GetW", err, nil)
+	w := c.setWatches("/watched")
 
 	e.Kill(home) // the client has no other server to connect to
-	other.set("/meanwhile", "x")
-	wantErr(t, "delete", other.Delete("/gone", -1), nil)
+	w.triggerSome(other)
 	c.selector.choose(e.Addr(follower))
 	c.waitServer(e.Addr(follower))
-	c.expect(meanwhile, zk.EventNodeDataChanged, "/meanwhile")
-	c.expect(gone, zk.EventNodeDeleted, "/gone")
-	other.set("/data", "x")
-	c.expect(data, zk.EventNodeDataChanged, "/data")
-	other.create("/children/c", "", 0)
-	c.expect(children, zk.EventNodeChildrenChanged, "/children")
-	other.create("/created", "", 0)
-	c.expect(created, zk.EventNodeCreated, "/created")
+	w.triggerOthers(other)
 	if c.SessionID() != session || !c.exists("/mine") {
 		t.Errorf("session 0x%x became 0x%x; its ephemeral exists: %v", session, c.SessionID(), c.exists("/mine"))
 	}

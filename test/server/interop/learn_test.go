@@ -3,12 +3,14 @@ package interop
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -23,17 +25,21 @@ import (
 // one was used. An observer gets only committed transactions, so it never needs
 // a TRUNC. The matrix has each release line in both directions.
 func TestLearnersOfOtherKind(t *testing.T) {
-	for _, x := range []struct {
-		leads, learns kind
-		always        bool
-	}{
-		{ours, apache34, false}, {apache34, ours, false},
-		{ours, apache, true}, {apache, ours, false},
-		{ours, apache39, false}, {apache39, ours, true},
-	} {
-		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) {
+	eachPair(t, learn, []pair{{ours, apache, true}, {apache39, ours, true},
+		{ours, apache34, false}, {apache34, ours, false}, {apache, ours, false}, {ours, apache39, false}})
+}
+
+// A pair is a case with the kind of the leader and that of other servers.
+type pair struct {
+	leads, other kind
+	always       bool // it is in the fixed part
+}
+
+func eachPair(t *testing.T, test func(t *testing.T, leads, other kind), pairs []pair) {
+	for _, x := range pairs {
+		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.other), func(t *testing.T) {
 			sample.Case(t, x.always)
-			learn(t, x.leads, x.learns)
+			test(t, x.leads, x.other)
 		})
 	}
 }
@@ -48,91 +54,77 @@ const (
 	observerSid
 )
 
-func learn(t *testing.T, leads, learns kind) {
-	k := newKinds(t, []kind{leads, leads, learns, learns})
-	o := k.options(1)
-	o.Patience = ensemble.Patience
-	// With these settings, a leader does not send transactions from its log if
-	// they are not in memory. Apache's 3.4 always keeps 500 in memory.
-	o.Config["commitLogCount"], o.Config["snapshotSizeFactor"], o.Config["snapCount"] = "500", "-1", "1000"
-	o.Config["clientHoldTime"] = "0" // or the next leader would get the write of a failed attempt of loseTail
-	e := ensemble.Start(t, o)
-	e.RestartAll()
-	c := dial(t, e.Addr(spare))
-	c.create("/known", "", 0)
-	c.Close() // to resume its session would be a transaction of the next epoch
-	e.WaitLevel()
+// startLearners starts these servers. patience is that of their relays.
+func startLearners(t *testing.T, leads, learns kind, patience time.Duration, config settings) *ensemble.Ensemble {
+	t.Helper()
+	o := newKinds(t, []kind{leads, leads, learns, learns}).options(1)
+	o.Idle, o.Patience = false, patience
+	maps.Copy(o.Config, config)
+	return ensemble.Start(t, o)
+}
 
+func learn(t *testing.T, leads, learns kind) {
+	e := startLearners(t, leads, learns, ensemble.Patience, settings{
+		// With these settings, a leader does not send transactions from its log if
+		// they are not in memory. Apache's 3.4 always keeps 500 in memory.
+		"commitLogCount": "500", "snapshotSizeFactor": "-1", "snapCount": "1000",
+		"clientHoldTime": "0", // or the next leader would get the write of a failed attempt of loseTail
+	})
 	loseTail(t, e)
-	e.WaitLeader(learnerSid)
 	// This has to happen before the first commit in the new epoch, because only
 	// leaders of version 3.4 truncate across epochs (LearnerHandler.java,
 	// queueCommittedProposals).
-	startLearner(t, e, learnerSid, ensemble.Trunc)
-	if late := dial(t, e.Addr(learnerSid)); late.exists("/ghost") || !late.exists("/known") {
-		t.Error("the learner still has what was never committed, or lacks what was")
-	}
+	wantTruncated(t, e, ensemble.Trunc)
 
-	c = dial(t, e.Addr(spare))
-	for _, sid := range []int{learnerSid, observerSid} {
-		e.Kill(sid)
-	}
-	for i := range 10 {
-		c.create(fmt.Sprintf("/missed-%d", i), "x", 0)
-	}
-	startLearner(t, e, learnerSid, ensemble.Diff)
-	startLearner(t, e, observerSid, ensemble.Diff)
-
-	for _, sid := range []int{learnerSid, observerSid} {
-		e.Kill(sid)
-	}
-	createMany(t, c, "/crowd", 600)
-	startLearner(t, e, learnerSid, ensemble.Snap)
-	startLearner(t, e, observerSid, ensemble.Snap)
-
+	c := dial(t, e.Addr(spare))
+	miss(t, e, ensemble.Diff, func() {
+		for i := range 10 {
+			c.create(fmt.Sprintf("/missed-%d", i), "x", 0)
+		}
+	})
+	miss(t, e, ensemble.Snap, func() { createMany(t, c, "/crowd", 600) })
 	c.create("/live", "", 0)
 	sameTrees(t, e)
 	checkDigests(t, e)
+}
+
+// miss lets the learner and the observer miss some writes, and checks how the leader brings them up to date.
+func miss(t *testing.T, e *ensemble.Ensemble, how string, write func()) {
+	t.Helper()
+	e.Kill(learnerSid)
+	e.Kill(observerSid)
+	write()
+	startLearner(t, e, learnerSid, how)
+	startLearner(t, e, observerSid, how)
+}
+
+// wantTruncated starts the learner after loseTail, and checks that it gives up the last write only.
+func wantTruncated(t *testing.T, e *ensemble.Ensemble, how ...string) {
+	t.Helper()
+	startLearner(t, e, learnerSid, how...)
+	if c := dial(t, e.Addr(learnerSid)); c.exists("/ghost") || !c.exists("/known") {
+		t.Error("the learner still has what was never committed, or lacks what was")
+	}
 }
 
 // A learner has missed more transactions than the leader has in memory, but
 // they are small compared to a snapshot. It gets a DIFF from the log, which
 // version 3.4 does not support.
 func TestLearnersFromLog(t *testing.T) {
-	for _, x := range []struct {
-		leads, learns kind
-		always        bool
-	}{{ours, apache, true}, {apache, ours, false}, {ours, apache39, false}, {apache39, ours, false}, {ours, apache34, false}} {
-		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.learns), func(t *testing.T) {
-			sample.Case(t, x.always)
-			learnFromLog(t, x.leads, x.learns)
-		})
-	}
+	eachPair(t, learnFromLog, []pair{{ours, apache, true},
+		{apache, ours, false}, {ours, apache39, false}, {apache39, ours, false}, {ours, apache34, false}})
 }
 
 func learnFromLog(t *testing.T, leads, learns kind) {
-	k := newKinds(t, []kind{leads, leads, learns, learns})
-	o := k.options(1)
-	o.Patience = ensemble.Patience
-	o.Config["preAllocSize"] = "64" // this counts as the size of the log
-	e := ensemble.Start(t, o)
-	e.RestartAll()
-	if leader := e.WaitLeader(); leader == learnerSid {
-		crashLeader(e, leader)
-	}
-	c := dial(t, e.Addr(e.WaitLeader()))
+	e := startLearners(t, leads, learns, ensemble.Patience, settings{"preAllocSize": "64"}) // this counts as the size of the log
+	c := dial(t, e.Addr(lead(t, e, spare, leaderSid)))
 	large := strings.Repeat("large", 8<<10)
 	for i := range 100 {
 		c.create(fmt.Sprintf("/large-%d", i), large, 0)
 	}
 	createMany(t, c, "/known", 250) // causes snapshots, and new logs without the large znodes
 	e.WaitLevel()
-	for _, sid := range []int{learnerSid, observerSid} {
-		e.Kill(sid)
-	}
-	createMany(t, c, "/missed", 600)
-	startLearner(t, e, learnerSid, ensemble.Diff)
-	startLearner(t, e, observerSid, ensemble.Diff)
+	miss(t, e, ensemble.Diff, func() { createMany(t, c, "/missed", 600) })
 	c.create("/live", "", 0)
 	sameTrees(t, e)
 	checkDigests(t, e)
@@ -145,21 +137,10 @@ func TestLearnerThatCannotTruncate(t *testing.T) {
 	for _, leads := range []kind{apache, ours, apache34, apache39} {
 		t.Run(fmt.Sprintf("%s leads", leads), func(t *testing.T) {
 			sample.Case(t, leads == apache)
-			o := newKinds(t, []kind{leads, leads, ours, ours}).options(1)
-			o.Config["clientHoldTime"] = "0" // as in learn
-			e := ensemble.Start(t, o)
-			e.RestartAll()
-			first := dial(t, e.Addr(spare))
-			first.create("/known", "", 0)
-			first.Close() // likewise
-			e.WaitLevel()
+			e := startLearners(t, leads, ours, 0, settings{"clientHoldTime": "0"}) // as in learn
 			loseTail(t, e)
-			e.WaitLeader(learnerSid)
 			inOneSnapshot(t, e, learnerSid)
-			startLearner(t, e, learnerSid, ensemble.Trunc, ensemble.Snap)
-			if c := dial(t, e.Addr(learnerSid)); c.exists("/ghost") || !c.exists("/known") {
-				t.Error("the learner still has what was never committed, or lacks what was")
-			}
+			wantTruncated(t, e, ensemble.Trunc, ensemble.Snap)
 			sameTrees(t, e)
 		})
 	}
@@ -176,22 +157,25 @@ func inOneSnapshot(t *testing.T, e *ensemble.Ensemble, sid int) {
 	wantErr(t, "recover", err, nil)
 	wantErr(t, "install", s.Install(r.Tree.Snapshot(), nil), nil)
 	wantErr(t, "close", s.Close(), nil)
-	paths, err := filepath.Glob(filepath.Join(dir, storage.VersionDir, "snapshot.*"))
-	wantErr(t, "glob", err, nil)
-	for _, path := range paths {
-		if _, zxid := storage.ParseName(filepath.Base(path)); zxid < r.LastZxid {
+	for _, path := range inOrder(t, e.Dir(sid), "snapshot") {
+		if zxidOf(path) < r.LastZxid {
 			wantErr(t, "remove", os.Remove(path), nil)
 		}
 	}
 }
 
-// loseTail kills the learner while it is the leader and the only server that
-// has the last write. On a busy machine, the leader may notice that it is alone
-// before it gets the write.
+// loseTail creates /known. It then kills the learner while it is the leader and
+// the only server that has /ghost, and waits for the next leader. On a busy
+// machine, the leader may notice that it is alone before it gets the write.
 func loseTail(t *testing.T, e *ensemble.Ensemble) {
 	t.Helper()
+	c := dial(t, e.Addr(spare))
+	c.create("/known", "", 0)
+	c.Close() // to resume its session would be a transaction of the next epoch
+	e.WaitLevel()
 	for range 5 {
 		if writeAlone(t, e) {
+			e.WaitLeader(learnerSid)
 			return
 		}
 		e.Heal()
@@ -202,15 +186,7 @@ func loseTail(t *testing.T, e *ensemble.Ensemble) {
 
 func writeAlone(t *testing.T, e *ensemble.Ensemble) bool {
 	t.Helper()
-	if leader := e.WaitLeader(); leader != learnerSid {
-		e.Kill(leader) // if all have the same history, the last one is elected
-		e.WaitLeader(leader)
-		e.Restart(leader)
-		e.WaitAll()
-	}
-	if leader := e.WaitLeader(); leader != learnerSid {
-		t.Fatalf("server %d leads, not %d", leader, learnerSid)
-	}
+	lead(t, e, learnerSid) // if all have the same history, the last one is elected
 	c := dial(t, e.Addr(learnerSid))
 	e.WaitLevel()
 	had := lastLogged(t, e, learnerSid)
@@ -287,12 +263,13 @@ func createMany(t *testing.T, c *goClient, dir string, n int) {
 
 // createWithRetry creates a znode, and tries again if the connection breaks.
 func createWithRetry(c *goClient, path string) error {
+	deadline := time.Now().Add(ensemble.Patience)
 	for again := false; ; again = true {
 		_, err := c.Create(path, nil, 0, open)
 		if again && errors.Is(err, zk.ErrNodeExists) {
 			return nil
 		}
-		if !errors.Is(err, zk.ErrConnectionClosed) {
+		if !errors.Is(err, zk.ErrConnectionClosed) || time.Now().After(deadline) {
 			return err
 		}
 	}

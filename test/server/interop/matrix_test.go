@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -157,7 +157,9 @@ func TestMixedEnsembles(t *testing.T) {
 
 func (l lineup) play(t *testing.T) {
 	silence := slices.ContainsFunc(l.steps, func(s step) bool { return s.how.name == "paused" || s.how.name == "cut off" })
-	m := newMixture(t, l.voters, l.observers, silence)
+	k := newKinds(t, slices.Concat(l.voters, l.observers))
+	m := newMixture(t, k, k.startRelayed(t, len(l.observers), silence))
+	m.ws.pace.Hurry(time.Hour) // writes must arrive during each synchronization
 	steps := l.steps
 	if m.k.of(m.e.WaitLeader()) != ours { // the first step has to start with a zkctl leader, too
 		steps = slices.Concat([]step{{ours, losses()[0]}}, steps)
@@ -171,8 +173,7 @@ func (l lineup) play(t *testing.T) {
 		t.Logf("round %d: server %d, %s, was %s, and %d, %s, leads", round, before, m.k.of(before), s.how.name, sid, m.k.of(sid))
 		m.look()
 	}
-	m.ws.end(t)
-	settle(t, m.e, m.ws, m.movingClients)
+	m.settle()
 }
 
 // look moves every client through all servers, and checks that the observers
@@ -193,22 +194,23 @@ func (m *mixture) look() {
 	checkDigests(m.t, m.e)
 }
 
-// settle checks the data after all writes have ended.
-func settle(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[int]*movingClient) {
-	t.Helper()
-	for _, r := range movingClients {
+// settle ends the writes, and checks the data.
+func (m *mixture) settle() {
+	m.t.Helper()
+	m.ws.end(m.t)
+	for _, r := range m.movingClients {
 		r.whole()
 	}
-	last := dial(t, e.Addr(1))
-	for _, r := range movingClients {
+	last := dial(m.t, m.e.Addr(1))
+	for _, r := range m.movingClients {
 		r.Close()
 		last.sync()
 		if last.stays(r.ephemeral) {
-			t.Errorf("%s outlives its session, which was closed", r.ephemeral)
+			m.t.Errorf("%s outlives its session, which was closed", r.ephemeral)
 		}
 	}
-	ws.check(t, sameTrees(t, e))
-	checkDigests(t, e)
+	m.ws.check(m.t, sameTrees(m.t, m.e))
+	checkDigests(m.t, m.e)
 }
 
 // The matrix is complete, and the sample covers all kinds and all ways to lose

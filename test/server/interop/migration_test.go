@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -34,25 +33,15 @@ func TestRollingMigration(t *testing.T) {
 
 func migrate(t *testing.T, line kind, servers int) {
 	k := newKinds(t, slices.Repeat([]kind{line}, servers), ours)
-	e := k.start(t)
-	ws := startWriters(t, e)
-	ws.wait(t, 200)
-	movingClients := make(map[int]*movingClient)
-	for sid := 1; sid <= e.Len(); sid++ {
-		movingClients[sid] = newMovingClient(t, e, sid)
-	}
+	m := newMixture(t, k, k.start(t))
+	m.ws.wait(t, 200)
 	for _, to := range []kind{ours, line} {
-		for i, sid := range leaderLast(e) {
-			replace(t, e, ws, movingClients, k, sid, to, fmt.Sprintf("/%s-%d", to, i))
+		for i, sid := range leaderLast(m.e) {
+			m.replace(sid, to, fmt.Sprintf("/%s-%d", to, i))
 		}
-		for home, r := range movingClients {
-			r.visitAll(e, home)
-			r.moveTo(e, home)
-		}
-		checkDigests(t, e)
+		m.look()
 	}
-	ws.end(t)
-	settle(t, e, ws, movingClients)
+	m.settle()
 }
 
 // leaderLast returns the order of the servers for a rolling change.
@@ -69,10 +58,11 @@ func leaderLast(e *ensemble.Ensemble) []int {
 // replace stops a server and starts one of another kind in its place. The
 // server's moving client waits until it is back; meanwhile, other clients
 // change the znodes that it watches.
-func replace(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[int]*movingClient, k *kinds, sid int, to kind, dir string) {
+func (m *mixture) replace(sid int, to kind, dir string) {
+	t, e, k, ws := m.t, m.e, m.k, m.ws
 	t.Helper()
-	w := movingClients[sid].setWatches(dir)
-	other := movingClients[sid%e.Len()+1]
+	w := m.movingClients[sid].setWatches(dir)
+	other := m.movingClients[sid%e.Len()+1]
 	was := e.WaitLeader()
 	checkDigests(t, e)
 	e.Stop(sid)
@@ -97,8 +87,8 @@ func replace(t *testing.T, e *ensemble.Ensemble, ws *writers, movingClients map[
 	if st.Role != fourletter.ModeFollower || !is {
 		t.Errorf("server %d, of kind %s, is a %s of version %s", sid, to, st.Role, st.Version)
 	}
-	movingClients[sid].waitServer(e.Addr(sid))
-	movingClients[sid].whole()
+	m.movingClients[sid].waitServer(e.Addr(sid))
+	m.movingClients[sid].whole()
 	w.triggerOthers(other.goClient)
 	t.Logf("server %d is %s now; %d led before, %d leads", sid, to, was, e.WaitLeader())
 }
@@ -113,12 +103,7 @@ func TestAlternatingServersOnSameFiles(t *testing.T) {
 	ws := startWriters(t, e)
 	r := newMovingClient(t, e, 1)
 	for _, to := range []kind{ours, apache, ours, apache} {
-		found, snapshot := newestSnapshot(t, e), ""
-		ws.wait(t, 150)
-		ensemble.Eventually(t, "a snapshot of this kind", func() bool {
-			snapshot = newestSnapshot(t, e)
-			return snapshot != found
-		})
+		snapshot := nextSnapshot(t, e, func() { ws.wait(t, 150) })
 		w := r.setWatches("/before-" + fmt.Sprint(ws.count.Load()))
 		checkDigests(t, e)
 		// No client may connect while the server starts. A standalone Apache
@@ -126,10 +111,7 @@ func TestAlternatingServersOnSameFiles(t *testing.T) {
 		// clients that connect at that time.
 		ws.hold(true)
 		r.selector.choose(nowhere)
-		e.Kill(1)
-		k.set(1, to)
-		e.Restart(1)
-		e.WaitServing(1)
+		k.swap(e, to)
 		ws.hold(false)
 		r.selector.choose(e.Addr(1))
 		r.waitSession()
@@ -145,23 +127,22 @@ func TestAlternatingServersOnSameFiles(t *testing.T) {
 	before := sameTrees(t, e)
 	ws.check(t, before)
 	for _, to := range []kind{ours, apache} {
-		e.Kill(1)
-		k.set(1, to)
-		e.Restart(1)
-		e.WaitServing(1)
+		k.swap(e, to)
 		after := sameTrees(t, e)
 		compareTrees(t, "the same disk before and after "+string(to), before, after)
 	}
 	checkDigests(t, e)
 }
 
-// newestSnapshot returns the name of the snapshot from which a server would
-// start, or "" if there is none.
-func newestSnapshot(t *testing.T, e *ensemble.Ensemble) string {
+// nextSnapshot makes some writes, waits until server 1 would start from a newer snapshot, and returns its name.
+func nextSnapshot(t *testing.T, e *ensemble.Ensemble, write func()) string {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(e.Dir(1), "zkdata", "version-2", "snapshot.*"), 0)
-	if len(files) == 0 {
-		return ""
+	newest := func() string {
+		files := slices.Insert(inOrder(t, e.Dir(1), "snapshot"), 0, "none")
+		return filepath.Base(files[len(files)-1])
 	}
-	return filepath.Base(slices.MaxFunc(files, byZxidName))
+	found := newest()
+	write()
+	ensemble.Eventually(t, "a snapshot of this kind", func() bool { return newest() != found })
+	return newest()
 }

@@ -220,6 +220,13 @@ func (k *kinds) of(sid int) kind {
 	return k.kind[sid]
 }
 
+// swap kills a standalone server, and starts one of another kind on its files.
+func (k *kinds) swap(e *ensemble.Ensemble, to kind) {
+	e.Kill(1)
+	k.set(1, to)
+	e.RestartAll()
+}
+
 func (k *kinds) set(sid int, to kind) {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -66,9 +65,8 @@ type movingClient struct {
 // newMovingClient connects to a server. /moving must exist.
 func newMovingClient(t *testing.T, e *ensemble.Ensemble, home int) *movingClient {
 	t.Helper()
-	r := &movingClient{goClient: &goClient{t: t, selector: &selector{address: e.Addr(home)}}}
-	r.Conn = gozk.Client{Timeout: sessionTimeout, Hosts: r.selector, Dialer: r.wire.dial}.Dial(t, e.Addrs()...)
-	r.waitSession()
+	r := new(movingClient)
+	r.goClient = dialWith(t, r.wire.dial, e.Addr(home))
 	r.session = r.SessionID()
 	r.ephemeral = r.create(fmt.Sprintf("/moving/%d", home), "", zk.FlagEphemeral)
 	return r
@@ -99,16 +97,15 @@ func (r *movingClient) whole() {
 	}
 }
 
-// watches are the watches that a moving client has set before a change of
-// servers.
+// watches are the watches that a client has set before a change of servers.
 type watches struct {
-	r                                *movingClient
+	r                                *goClient
 	dir                              string
 	data, children, soon, gone, away <-chan zk.Event
 }
 
 // setWatches creates a directory with znodes and sets watches on them.
-func (r *movingClient) setWatches(dir string) *watches {
+func (r *goClient) setWatches(dir string) *watches {
 	r.t.Helper()
 	r.create(dir, "", 0)
 	for _, name := range []string{"data", "gone", "away"} {

@@ -5,11 +5,8 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -44,16 +41,12 @@ type mixture struct {
 	movingClients map[int]*movingClient // by the sid of their home server
 }
 
-// newMixture starts servers of these kinds with relays between them. The
-// observers get the last sids.
-func newMixture(t *testing.T, voters, observers []kind, silence bool) *mixture {
+// newMixture starts the clients of an ensemble that has the common znodes.
+func newMixture(t *testing.T, k *kinds, e *ensemble.Ensemble) *mixture {
 	t.Helper()
-	m := &mixture{t: t, k: newKinds(t, slices.Concat(voters, observers)), movingClients: make(map[int]*movingClient)}
-	m.e = m.k.startRelayed(t, len(observers), silence)
-	m.ws = startWriters(t, m.e)
-	m.ws.pace.Hurry(time.Hour) // writes must arrive during each synchronization
-	for sid := 1; sid <= m.e.Len(); sid++ {
-		m.movingClients[sid] = newMovingClient(t, m.e, sid)
+	m := &mixture{t: t, k: k, e: e, ws: startWriters(t, e), movingClients: make(map[int]*movingClient)}
+	for sid := 1; sid <= e.Len(); sid++ {
+		m.movingClients[sid] = newMovingClient(t, e, sid)
 	}
 	return m
 }
@@ -168,9 +161,7 @@ func (m *mixture) getAhead(leader, nextLeader int, helpers []int) (done func()) 
 // writing.
 func lastLogged(t *testing.T, e *ensemble.Ensemble, sid int) int64 {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"), 0)
-	slices.SortFunc(files, byZxidName)
-	for _, file := range slices.Backward(files) {
+	for _, file := range slices.Backward(inOrder(t, e.Dir(sid), "log")) {
 		if last := lastIn(t, file); last != 0 {
 			return last
 		}
@@ -194,22 +185,4 @@ func lastIn(t *testing.T, file string) (last int64) {
 		}
 		last = r.Zxid
 	}
-}
-
-// byZxidName compares files by the zxid after the dot in their names. It
-// ignores the suffix of a compression.
-func byZxidName(a, b string) int {
-	za, zb := zxidOfName(a), zxidOfName(b)
-	if len(za) != len(zb) {
-		return len(za) - len(zb)
-	}
-	return strings.Compare(za, zb)
-}
-
-func zxidOfName(path string) string {
-	parts := strings.Split(filepath.Base(path), ".")
-	if len(parts) < 2 {
-		return ""
-	}
-	return parts[1]
 }

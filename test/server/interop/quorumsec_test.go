@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"maps"
-	"net"
 	"strings"
 	"testing"
 
@@ -134,9 +133,7 @@ func certify(t *testing.T, k *keyring, e *ensemble.Ensemble) {
 	t.Helper()
 	hosts := []string{"localhost", "127.0.0.1"}
 	for _, address := range e.Addrs() {
-		host, _, err := net.SplitHostPort(address)
-		testutil.Must(t, err)
-		hosts = append(hosts, host)
+		hosts = append(hosts, hostOf(address))
 	}
 	k.identity("peer", k.ca.Issue(t, pki.Request{Name: "peer", Hosts: hosts, RSA: true}))
 }
@@ -165,9 +162,7 @@ func TestQuorumTLSReload(t *testing.T) {
 	_, e := prepared(t, keys, ours, ours, ours)
 	certify(t, ring, e)
 	e.RestartAll()
-	host, _, err := net.SplitHostPort(e.Addr(1))
-	testutil.Must(t, err)
-	address := net.JoinHostPort(host, "3888")
+	address := hostOf(e.Addr(1)) + ":3888"
 	before := serial(t, ring, address)
 	certify(t, ring, e)
 	ensemble.Eventually(t, "another certificate at "+address, func() bool { return serial(t, ring, address) != before })

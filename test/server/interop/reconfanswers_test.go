@@ -125,10 +125,7 @@ var addressCases = []reconfigCase{
 
 // lines replaces the placeholders for servers with their lines and addresses.
 func (c reconfigCase) lines(e *ensemble.Ensemble, text string) string {
-	host := func(sid int) string {
-		one, _, _ := strings.Cut(e.Addr(1), ":")
-		return strings.TrimSuffix(one, "1") + fmt.Sprint(sid)
-	}
+	host := func(sid int) string { return strings.TrimSuffix(hostOf(e.Addr(1)), "1") + fmt.Sprint(sid) }
 	for sid := 1; sid <= 9; sid++ {
 		spec := fmt.Sprintf("server.%d=%s:2888:3888:%%s;%s:2181", sid, host(sid), host(sid))
 		text = strings.ReplaceAll(text, fmt.Sprintf("M%d", sid), fmt.Sprintf(spec, "participant"))

@@ -23,21 +23,15 @@ type place struct {
 // home returns the initial place of a server.
 func home(sid int) place { return place{sid, 2888, 3888, 2181, "participant"} }
 
-// host is a server's address without a port.
-func host(e *ensemble.Ensemble, sid int) string {
-	h, _, _ := strings.Cut(e.Addr(sid), ":")
-	return h
-}
-
 // line returns the server's line in a member list.
 func (p place) line(e *ensemble.Ensemble) string {
-	h := host(e, p.sid)
+	h := hostOf(e.Addr(p.sid))
 	return fmt.Sprintf("server.%d=%s:%d:%d:%s;%s:%d", p.sid, h, p.quorum, p.election, p.role, h, p.client)
 }
 
 // address returns the server's address for clients.
 func (p place) address(e *ensemble.Ensemble) string {
-	return fmt.Sprintf("%s:%d", host(e, p.sid), p.client)
+	return fmt.Sprintf("%s:%d", hostOf(e.Addr(p.sid)), p.client)
 }
 
 // A mover changes the places of an ensemble's servers one by one.

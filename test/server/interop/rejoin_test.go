@@ -1,7 +1,6 @@
 package interop
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,24 +10,13 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A zkctl server with a damaged log rejoins an ensemble with Apache servers.
 // Either kind leads.
 func TestRejoinMixed(t *testing.T) {
-	for _, x := range []struct {
-		leads, other kind
-		always       bool
-	}{
-		{apache, apache, true}, {ours, apache39, false},
-		{apache34, apache34, false}, {apache39, apache39, false}, {ours, apache34, false}, {ours, apache, false},
-	} {
-		t.Run(fmt.Sprintf("%s leads %s", x.leads, x.other), func(t *testing.T) {
-			sample.Case(t, x.always)
-			rejoinMixed(t, x.leads, x.other)
-		})
-	}
+	eachPair(t, rejoinMixed, []pair{{apache, apache, true}, {ours, apache39, false},
+		{apache34, apache34, false}, {apache39, apache39, false}, {ours, apache34, false}, {ours, apache, false}})
 }
 
 func rejoinMixed(t *testing.T, leads, other kind) {
@@ -73,8 +61,7 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 // transactions.
 func damage(t *testing.T, e *ensemble.Ensemble, sid int) {
 	t.Helper()
-	files := testutil.Glob(t, filepath.Join(e.Dir(sid), "zkdatalog", "version-2", "log.*"), 1)
-	slices.SortFunc(files, byZxidName)
+	files := inOrder(t, e.Dir(sid), "log")
 	for _, file := range slices.Backward(files) {
 		text := testutil.ReadFile(t, file)
 		if len(text) > 200 && text[100] != 0 {

@@ -7,10 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
@@ -55,17 +52,7 @@ func answers(t *testing.T, e *ensemble.Ensemble, ephemerals bool) map[string]map
 	t.Helper()
 	all := map[string]map[string]string{}
 	for sid := 1; sid <= e.Len(); sid++ {
-		c := dialServer(t, e.Addr(sid))
-		if sid == 1 {
-			gozk.Create(t, c, "/words", "data", 0)
-		} else if _, err := c.Sync("/words"); err != nil {
-			t.Fatal(err)
-		}
-		if ephemerals {
-			gozk.Create(t, c, "/words/e", "", zk.FlagEphemeral|zk.FlagSequence)
-		}
-		_, _, _, err := c.GetW("/words")
-		testutil.Must(t, err)
+		c := useServer(t, e, sid, ephemerals)
 		role, words := "", map[string]string{}
 		for _, word := range append(fourletter.Words(), "zzzz") {
 			text := rawWord(t, e.Addr(sid), word)

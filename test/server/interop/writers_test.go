@@ -13,36 +13,13 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-// A roundRobin is a HostProvider that cycles through all servers, starting with
-// the first one. While it is held, it returns no server.
-type roundRobin struct {
-	addresses []string
-	next      atomic.Int64
-	held      atomic.Bool
-}
-
-// nowhere is an address on which nobody listens.
-const nowhere = "127.0.0.1:1"
-
-func (r *roundRobin) Init([]string) error { return nil }
-func (r *roundRobin) Len() int            { return len(r.addresses) }
-func (r *roundRobin) Connected()          {}
-func (r *roundRobin) Next() (string, bool) {
-	<-time.After(connectPause)
-	if r.held.Load() {
-		return nowhere, false
-	}
-	return r.addresses[int(r.next.Add(1)-1)%len(r.addresses)], false
-}
-
-// beat is the pause between two writes of a writer. It makes the amount of data
-// depend less on the speed of the machine, and keeps it small enough to be read
-// quickly at the end.
+// writePause is the usual pause between two writes of a writer. It makes the amount
+// of data depend less on the speed of the machine, and keeps it small enough to be
+// read quickly at the end.
 const writePause = 10 * time.Millisecond
 
 // writers are clients that write all the time, as long as they can reach a
@@ -50,6 +27,7 @@ const writePause = 10 * time.Millisecond
 // during a write, they find out whether the write succeeded.
 type writers struct {
 	all   []*writer
+	pause time.Duration
 	pace  sample.Pace
 	count atomic.Int64 // number of acknowledged writes
 	rest  sync.RWMutex // read-locked during each write
@@ -60,30 +38,42 @@ type writers struct {
 
 // A writer is one client of [writers]. It has its own directory.
 type writer struct {
-	c          *zk.Conn
-	roundRobin *roundRobin
-	wire       *wire
-	dir        string
-	session    int64
-	want       map[string]string // data by path
-	lost       int               // number of writes during which the connection broke
-	fault      error             // the error that stopped it too early
-	gone       chan struct{}     // see writers
+	c       *goClient
+	servers []string // its own one is the first
+	wire    wire
+	dir     string
+	session int64
+	want    map[string]string // data by path
+	lost    int               // number of writes during which the connection broke
+	fault   error             // the error that stopped it too early
+	gone    chan struct{}     // see writers
 }
 
 // startWriters starts one writer per server.
 func startWriters(t *testing.T, e *ensemble.Ensemble) *writers {
 	t.Helper()
-	ws := &writers{stop: make(chan struct{}), gone: make(chan struct{})}
+	return newWriters(t, e, 1, writePause)
+}
+
+// startLoad starts several writers per server, which never pause.
+func startLoad(t *testing.T, e *ensemble.Ensemble, perServer int) *writers {
+	t.Helper()
+	ws := newWriters(t, e, perServer, 0)
+	ws.pace.Hurry(time.Hour)
+	return ws
+}
+
+func newWriters(t *testing.T, e *ensemble.Ensemble, perServer int, pause time.Duration) *writers {
+	t.Helper()
+	ws := &writers{pause: pause, stop: make(chan struct{}), gone: make(chan struct{})}
 	t.Cleanup(func() { close(ws.gone) })
-	for sid := 1; sid <= e.Len(); sid++ {
-		r := &roundRobin{addresses: append(e.Addrs()[sid-1:], e.Addrs()[:sid-1]...)}
-		wire := new(wire)
-		c := &goClient{t: t, Conn: gozk.Client{Timeout: sessionTimeout, Hosts: r, Dialer: wire.dial}.Dial(t, r.addresses...)}
-		c.waitSession()
-		w := &writer{c: c.Conn, roundRobin: r, wire: wire, dir: fmt.Sprintf("/writer-%d", sid), session: c.SessionID(), want: make(map[string]string), gone: ws.gone}
-		c.create(w.dir, "", 0)
-		c.create(w.dir+"/tally", "", 0)
+	for i := range perServer * e.Len() {
+		own := i % e.Len()
+		w := &writer{servers: append(e.Addrs()[own:], e.Addrs()[:own]...), dir: fmt.Sprintf("/writer-%d", i+1), want: make(map[string]string), gone: ws.gone}
+		w.c = dialWith(t, w.wire.dial, w.servers...)
+		w.session = w.c.SessionID()
+		w.c.create(w.dir, "", 0)
+		w.c.create(w.dir+"/tally", "", 0)
 		ws.all = append(ws.all, w)
 		ws.done.Go(func() { ws.run(w) })
 	}
@@ -97,7 +87,7 @@ func (ws *writers) run(w *writer) {
 			return
 		case <-ws.gone:
 			return
-		case <-ws.pace.Next(writePause):
+		case <-ws.pace.Next(ws.pause):
 			ws.rest.RLock()
 			w.fault = w.write(n)
 			ws.rest.RUnlock()
@@ -172,7 +162,11 @@ func (ws *writers) wait(t *testing.T, more int64) {
 // hold prevents the writers from connecting, or allows it again.
 func (ws *writers) hold(held bool) {
 	for _, w := range ws.all {
-		w.roundRobin.held.Store(held)
+		if held {
+			w.c.selector.choose(nowhere)
+		} else {
+			w.c.selector.choose(w.servers...)
+		}
 	}
 }
 
@@ -189,8 +183,8 @@ func (ws *writers) leave(address string) {
 // home sends every writer back to its first server.
 func (ws *writers) home() {
 	for _, w := range ws.all {
-		if w.c.Server() != w.roundRobin.addresses[0] {
-			w.roundRobin.next.Store(0)
+		if w.c.Server() != w.servers[0] {
+			w.c.selector.choose(w.servers...)
 			w.wire.cut()
 		}
 	}
