@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -15,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/freeport"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -47,8 +47,7 @@ func passwordOf(name, version string) string { return name + `"\; ä:` + hush + 
 
 // TestSecureRunningEnsemble switches logins and TLS on while a client with credentials writes. Then it replaces all passwords.
 func TestSecureRunningEnsemble(t *testing.T) {
-	t.Parallel()
-	w := boot(t, testbed.Plain).scene(t)
+	w := boot(t, testbed.Plain, 3)
 	inv := w.installed(t)
 	stranger, _ := w.Connect(t, w.Servers)
 	for _, znode := range []string{"/app", "/app/a", "/app/a/b", "/app/public", "/app/public/c"} {
@@ -109,9 +108,7 @@ func TestSecureRunningEnsemble(t *testing.T) {
 	}
 	run(0, "restart", "--yes", "--only", w.Others(w.Leader(t, inv))[0].Name)
 	run(0, "uninstall", "--yes")
-	for _, h := range w.Servers {
-		execIn(t, h, "test ! -e /etc/zkctl/managed-auth")
-	}
+	harness.ExecAll(t, w.Servers, "test ! -e /etc/zkctl/managed-auth")
 }
 
 // changeUsers adds a user, changes its password and removes it, while no server restarts.
@@ -179,18 +176,14 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 	says(t, processes, "zoo.cfg")
 	saysNot(t, processes, hush)
 	for _, h := range w.Servers {
-		if modes := execIn(t, h, "cd /etc/zkctl/managed-auth && stat -c '%a %U' . *"); modes != "700 zookeeper\n600 zookeeper" {
-			t.Errorf("%s: modes and owners: %s", h.Name, modes)
-		}
+		wantIn(t, h, "700 zookeeper\n600 zookeeper", "cd /etc/zkctl/managed-auth && stat -c '%a %U' . *")
 		sum := execIn(t, h, "cat /etc/zkctl/managed-auth/* | sha256sum | cut -c1-64")
 		saysNot(t, processes, sum)
 		files := execIn(t, h, `grep -rlF -e "$1" -e "$2" -e "$3" /etc/zkctl /var/lib/zkctl* /var/log/zkctl`, hush, sum, fmt.Sprintf("%x", sha256.Sum256([]byte(passwordOf("servers", "2")))))
 		if !strings.HasPrefix(files, "/etc/zkctl/managed-auth/jaas-") || strings.Contains(files, "\n") {
 			t.Errorf("%s has secrets in:\n%s", h.Name, files)
 		}
-		if execIn(t, h, `grep -cF "$1" /etc/zkctl/managed-auth/*`, hush+"1") != "1" {
-			t.Errorf("%s has other former passwords than that of kafka", h.Name)
-		}
+		wantIn(t, h, "1", `grep -cF "$1" /etc/zkctl/managed-auth/*`, hush+"1") // the only former password is that of kafka
 	}
 	must(t, filepath.WalkDir(w.Home, func(file string, e os.DirEntry, err error) error { // the logs of the runs
 		if err == nil && e.Type().IsRegular() {
@@ -204,15 +197,15 @@ func (w *world) checkSecrets(t *testing.T, processes string) {
 
 // TestKerberosFromInventory installs a new ensemble with Kerberos, adds and removes a host, changes it to passwords, and opens it.
 func TestKerberosFromInventory(t *testing.T) {
-	d, inv := newLocalUser(t), demoInventory(t)
+	d := demoDesk(t)
 	k := kdc.Start(t, kdc.Options{})
 	keytab, operator := k.Keytab("zookeeper/127.0.0.1", "zookeeper/127.0.0.4"), k.Keytab("ops")
-	open := testutil.ReadFile(t, inv)
-	rewrite := func(format string, args ...string) {
-		text := strings.NewReplacer(args...).Replace(format)
-		must(t, os.WriteFile(inv, append(open[:len(open):len(open)], text...), 0o600))
+	three := d.text
+	rewrite := func(more string, pairs ...string) {
+		d.text = three + more
+		d.edit(pairs...)
 	}
-	d.uninstallAtEnd(t, "-i", inv, "--revert")
+	d.uninstallAtEnd("-i", d.file, "--revert")
 	const withKerberos = `auth:
   superUser: ops@ZK.TEST
   required: true
@@ -222,13 +215,13 @@ func TestKerberosFromInventory(t *testing.T) {
   acls: [{path: /apps/hbase, acl: ["sasl:hbase@ZK.TEST:cdrwa"]}]
 `
 	rewrite(withKerberos, "KEYTAB", operator, "CONFIG", k.Config, "OPERATOR", operator)
-	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").All(), "nothing was changed", "zookeeper/127.0.0.1@ZK.TEST")
+	says(t, d.run(1, "install --yes").All(), "nothing was changed", "zookeeper/127.0.0.1@ZK.TEST")
 	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
-	saysNot(t, d.exits(t, 0, "install", "-i", inv, "--yes").All(), "restart server", "TLS")
-	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/apps/hbase").Stdout, "hbase@ZK.TEST")
+	saysNot(t, d.run(0, "install --yes").All(), "restart server", "TLS")
+	says(t, d.run(0, "install").Stdout, "nothing to do")
+	says(t, d.run(0, "znode getAcl /apps/hbase").Stdout, "hbase@ZK.TEST")
 	files := func() string {
-		paths := testutil.Glob(t, filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth/*"), 0)
+		paths := testutil.Glob(t, d.path(1, "conf/managed-auth/*"), 0)
 		var out []string
 		for _, path := range paths {
 			info, err := os.Stat(path)
@@ -242,33 +235,31 @@ func TestKerberosFromInventory(t *testing.T) {
 	}
 
 	ports := freeport.Many(t, 3)
-	open = fmt.Appendf(open, "  - {name: zk4, address: 127.0.0.4, clientAddress: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}, config: {admin.enableServer: false}}\n", ports[0], ports[1], ports[2])
-	rewrite(withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").Stdout, "zk4 can join only when the leader has restarted", "4 of 4 servers serve")
-	d.exits(t, 0, "remove", "-i", inv, "zk4", "--yes")
-	open = open[:bytes.Index(open, []byte("  - {name: zk4"))]
+	fourth := fmt.Sprintf("  - {name: zk4, address: 127.0.0.4, clientAddress: 127.0.0.1, ports: {client: %d, quorum: %d, election: %d}, config: {admin.enableServer: false}}\n", ports[0], ports[1], ports[2])
+	rewrite(fourth+withKerberos, "KEYTAB", keytab, "CONFIG", k.Config, "OPERATOR", operator)
+	says(t, d.run(0, "install --yes").Stdout, "zk4 can join only when the leader has restarted", "4 of 4 servers serve")
+	d.run(0, "remove zk4 --yes")
 
-	writePasswords(t, inv, "1", "servers")
+	writePasswords(t, d.file, "1", "servers")
 	rewrite("auth: {servers: {password: {file: servers}}}\n")
-	says(t, d.exits(t, 1, "install", "-i", inv, "--yes").All(), "stopped, because", "--allow-lockout")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").Stdout, "clients can no longer log in", "step 2 of 3: use it")
+	says(t, d.run(1, "install --yes").All(), "stopped, because", "--allow-lockout")
+	says(t, d.run(0, "install --yes --allow-lockout").Stdout, "clients can no longer log in", "step 2 of 3: use it")
 	if got := files(); got != "jaas-4.conf 600" {
 		t.Errorf("files with a password: %s", got)
 	}
 	k.Stop()
 	rewrite("")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--revert").Stdout, "step 3 of 3: remove them")
-	if _, err := os.Stat(filepath.Join(d.home, ".zkctl/local/zk1/conf/managed-auth")); !errors.Is(err, os.ErrNotExist) {
+	says(t, d.run(0, "install --yes --revert").Stdout, "step 3 of 3: remove them")
+	if _, err := os.Stat(d.path(1, "conf/managed-auth")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("without auth, the directory is left: %v", err)
 	}
-	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
+	says(t, d.run(0, "install").Stdout, "nothing to do")
 }
 
 // TestSecuredMembersChange changes the members with reconfig while zkctl's own password changes, and locks a client out on purpose.
 func TestSecuredMembersChange(t *testing.T) {
-	d, inv := newLocalUser(t), demoInventory(t)
-	text := testutil.ReadFile(t, inv)
-	text = bytes.Replace(text, []byte("\nconfig:\n"), []byte(`
+	d := demoDesk(t)
+	d.text = strings.Replace(d.text, "\nconfig:\n", `
 auth:
   superUser: admin
   users: [{name: admin, password: {file: admin}}]
@@ -276,26 +267,25 @@ auth:
   acls: [{path: /, acl: [sasl:admin:cdrwa]}]
 config:
   reconfigEnabled: true
-`), 1)
-	must(t, os.WriteFile(inv, text, 0o600))
-	writePasswords(t, inv, "1", "admin", "servers")
-	d.uninstallAtEnd(t, "-i", inv)
-	d.exits(t, 0, "install", "-i", inv, "--yes")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/").Stdout, "admin")
-	says(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper").Stdout, "admin", "anyone")
-	saysNot(t, d.exits(t, 0, "znode", "getAcl", "-i", inv, "/zookeeper/config").Stdout, "admin")
+`, 1)
+	d.edit()
+	writePasswords(t, d.file, "1", "admin", "servers")
+	d.run(0, "install --yes")
+	says(t, d.run(0, "znode getAcl /").Stdout, "admin")
+	says(t, d.run(0, "znode getAcl /zookeeper").Stdout, "admin", "anyone")
+	saysNot(t, d.run(0, "znode getAcl /zookeeper/config").Stdout, "admin")
 
-	port := regexp.MustCompile(`client: (\d+)`).FindSubmatch(text)[1]
-	stranger := gozk.Client{Timeout: sessionTimeout}.Dial(t, "127.0.0.1:"+string(port))
+	port := regexp.MustCompile(`client: (\d+)`).FindStringSubmatch(d.text)[1]
+	stranger := gozk.Client{Timeout: sessionTimeout}.Dial(t, "127.0.0.1:"+port)
 	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/zookeeper"); return err })
-	must(t, os.WriteFile(inv, bytes.Replace(text, []byte("auth:\n"), []byte("auth:\n  required: true\n"), 1), 0o600))
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes", "--allow-lockout").Stdout, "would be locked out")
+	d.edit("auth:\n", "auth:\n  required: true\n")
+	says(t, d.run(0, "install --yes --allow-lockout").Stdout, "would be locked out")
 	if _, _, err := stranger.Get("/zookeeper"); err == nil {
 		t.Error("a client without a login can still read")
 	}
 
-	writePasswords(t, inv, "2", "admin")
-	d.exits(t, 0, "remove", "-i", inv, "zk3", "--yes")
-	says(t, d.exits(t, 0, "install", "-i", inv).Stdout, "nothing to do")
-	saysNot(t, d.exits(t, 0, "znode", "get", "-i", inv, "/zookeeper/config").Stdout, "server.3")
+	writePasswords(t, d.file, "2", "admin")
+	d.run(0, "remove zk3 --yes")
+	says(t, d.run(0, "install").Stdout, "nothing to do")
+	saysNot(t, d.run(0, "znode get /zookeeper/config").Stdout, "server.3")
 }

@@ -4,61 +4,75 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 	"os"
-	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/zkclient"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
-// tlsWriter makes each write on a new connection with TLS, so that it notices every certificate that is refused.
-type tlsWriter struct {
-	servers []string
-
-	mu      sync.Mutex // held during a write
-	conf    *tls.Config
-	acked   []string
-	refused []error
-}
-
-func (e *localEnsemble) path(file string) string { return filepath.Join(e.dir, file) }
-
 // clientTLS reads the files of a client.
-func (e *localEnsemble) clientTLS(t *testing.T, ca, cert string) *tls.Config {
+func (d *desk) clientTLS(t *testing.T, ca, cert string) *tls.Config {
 	t.Helper()
-	conf, err := tlsconf.Files{CA: e.path(ca), Cert: e.path(cert), ServerName: "127.0.0.1"}.Config()
+	conf, err := tlsconf.Files{CA: d.beside(ca), Cert: d.beside(cert), ServerName: "127.0.0.1"}.Config()
 	must(t, err)
 	return conf
 }
 
-func (e *localEnsemble) startTLSWriter(t *testing.T, conf *tls.Config) *tlsWriter {
+// tlsWriter makes each write on a new connection with TLS, so that it notices every certificate that is refused.
+type tlsWriter struct {
+	*hostclient.Writer
+	servers []string
+	conf    atomic.Pointer[tls.Config]
+	refused atomic.Pointer[error]
+}
+
+func (d *desk) startTLSWriter(t *testing.T, conf *tls.Config) *tlsWriter {
 	t.Helper()
-	w := &tlsWriter{conf: conf}
-	for _, m := range regexp.MustCompile(`secureClientPort=(\d+)`).FindAllStringSubmatch(e.configs(t), -1) {
+	w := &tlsWriter{}
+	w.conf.Store(conf)
+	for _, m := range regexp.MustCompile(`secureClientPort=(\d+)`).FindAllStringSubmatch(d.configs(), -1) {
 		w.servers = append(w.servers, "127.0.0.1:"+m[1])
 	}
-	var ended sync.WaitGroup
-	t.Cleanup(ended.Wait)
-	ended.Go(func() {
-		pace := time.NewTicker(200 * time.Millisecond)
-		defer pace.Stop()
-		for n := 0; t.Context().Err() == nil; n++ {
-			<-pace.C
-			w.write(t.Context(), w.servers[n%len(w.servers)], fmt.Sprintf("w%d", n))
+	var turn atomic.Int64
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		server, conf := w.servers[int(turn.Add(1))%len(w.servers)], w.conf.Load()
+		if err := handshake(ctx, server, conf); err != nil {
+			w.refused.Store(&err)
 		}
+		return (&tls.Dialer{Config: conf}).DialContext(ctx, network, server)
+	}
+	w.Writer = hostclient.NewWriter(hostclient.Options{
+		Client: client.Config{Servers: w.servers, Dial: dial}, Root: "/writes", Pause: 200 * time.Millisecond,
+		Then: func(_ context.Context, c *client.Client, _ hostclient.Write) error {
+			return errors.Join(c.Close(), errors.New("the next write has a new session"))
+		},
 	})
+	t.Cleanup(w.Close)
 	return w
+}
+
+// use gives the writer other files, and waits until it writes with them. It must never have been refused.
+func (w *tlsWriter) use(t *testing.T, conf *tls.Config) {
+	t.Helper()
+	w.conf.Store(conf)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	err := w.Await(ctx, 1+len(w.servers)) // one write may be under way
+	if refused := w.refused.Load(); refused != nil {
+		t.Fatalf("the writer was refused: %v", *refused)
+	}
+	must(t, err)
 }
 
 // handshake returns the error of TLS with which a connection fails, or nil. A server that restarts is no such error.
@@ -77,162 +91,108 @@ func handshake(ctx context.Context, server string, conf *tls.Config) error {
 	return nil
 }
 
-func (w *tlsWriter) write(ctx context.Context, server, name string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	if err := handshake(ctx, server, w.conf); err != nil {
-		w.refused = append(w.refused, err)
-	}
-	c, err := client.Open(ctx, client.Config{Servers: []string{server}, TLS: w.conf})
-	if err != nil {
-		return
-	}
-	defer c.Close()
-	if _, err := c.Create(ctx, "/"+name, nil); err == nil {
-		w.acked = append(w.acked, name)
-	}
-}
-
-// use gives the writer other files, and waits until it writes with them. It must never have been refused.
-func (w *tlsWriter) use(t *testing.T, conf *tls.Config) {
-	t.Helper()
-	w.mu.Lock()
-	before := len(w.acked)
-	w.conf = conf
-	w.mu.Unlock()
-	eventually(t, "writes with TLS", func() error {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		if len(w.refused) > 0 {
-			t.Fatalf("the writer was refused: %v", w.refused[0])
-		}
-		if len(w.acked) < before+len(w.servers) {
-			return errors.New("too few")
-		}
-		return nil
-	})
-}
-
-// check compares the znodes with the acknowledged writes.
-func (w *tlsWriter) check(t *testing.T) {
-	t.Helper()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	c, err := client.Open(t.Context(), client.Config{Servers: w.servers, TLS: w.conf})
-	must(t, err)
-	defer c.Close()
-	must(t, c.Sync(t.Context(), "/"))
-	names, _, err := c.Children(t.Context(), "/")
-	must(t, err)
-	if at := slices.IndexFunc(w.acked, func(name string) bool { return !slices.Contains(names, name) }); at >= 0 {
-		t.Errorf("/%s is lost", w.acked[at])
-	}
-}
-
 // issueOwn writes the files of tls.servers, and those of a client.
-func (e *localEnsemble) issueOwn(t *testing.T, ca *pki.Authority) {
+func (d *desk) issueOwn(t *testing.T, ca *pki.Authority) {
 	t.Helper()
 	for _, name := range []string{"zk1", "zk2", "zk3"} {
 		id := ca.Issue(t, pki.Request{Name: name, Hosts: []string{"127.0.0.1", "localhost"}, RSA: name == "zk3"})
-		pki.Write(t, e.dir, name+".crt", id.CertPEM())
-		pki.Write(t, e.dir, name+".key", id.KeyPEM(t))
+		pki.Write(t, d.beside(""), name+".crt", id.CertPEM())
+		pki.Write(t, d.beside(""), name+".key", id.KeyPEM(t))
 	}
-	pki.Write(t, e.dir, "client.pem", ca.Issue(t, pki.Request{Name: "client"}).StorePEM(t))
+	pki.Write(t, d.beside(""), "client.pem", ca.Issue(t, pki.Request{Name: "client"}).StorePEM(t))
 }
 
 // An ensemble gets the operator's certificates, then an authority of zkctl, a second one after the loss of its key, and the
 // operator's again. A client writes with TLS all the time, and changes its files only when zkctl says so.
 func TestAuthoritiesUnderWriter(t *testing.T) {
-	t.Parallel()
 	const own = "tls: {servers: {cert: '{name}.crt', key: '{name}.key', authorities: ca.pem}}\n"
-	e := installLocally(t, "# TLS\n")
+	d := installedDemo(t, "# TLS\n")
 	ca := pki.NewAuthority(t, "the operator's")
-	pki.Write(t, e.dir, "ca.pem", ca.CertPEM())
-	e.issueOwn(t, ca)
-	e.edit(t, "# TLS\n", own)
-	key := testutil.ReadFile(t, e.path("zk2.key"))
-	pki.Write(t, e.dir, "zk2.key", testutil.ReadFile(t, e.path("zk1.key")))
-	says(t, e.exits(t, 1, "install", "--yes").Stderr, "nothing was changed", "zk2", "belongs to its private key")
-	pki.Write(t, e.dir, "zk2.key", key)
+	pki.Write(t, d.beside(""), "ca.pem", ca.CertPEM())
+	d.issueOwn(t, ca)
+	d.edit("# TLS\n", own)
+	key := testutil.ReadFile(t, d.beside("zk2.key"))
+	pki.Write(t, d.beside(""), "zk2.key", testutil.ReadFile(t, d.beside("zk1.key")))
+	says(t, d.run(1, "install --yes").Stderr, "nothing was changed", "zk2", "belongs to its private key")
+	pki.Write(t, d.beside(""), "zk2.key", key)
 	for _, form := range []string{"--diff", "--output=json"} {
-		saysNot(t, e.exits(t, 0, "install", "--dry-run", form).All(), "PRIVATE KEY", strings.Split(string(key), "\n")[1])
+		saysNot(t, d.run(0, "install --dry-run "+form).All(), "PRIVATE KEY", strings.Split(string(key), "\n")[1])
 	}
-	says(t, e.exits(t, 0, "install", "--yes").All(), "step 3 of 3")
-	if info, err := os.Stat(e.conf("zk2", "managed-tls/server.pem")); err != nil || info.Mode().Perm() != 0o600 {
+	says(t, d.run(0, "install --yes").All(), "step 3 of 3")
+	if info, err := os.Stat(d.path(2, "conf/managed-tls/server.pem")); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the key store: %v, %v", info, err)
 	}
-	w := e.startTLSWriter(t, e.clientTLS(t, "ca.pem", "client.pem"))
-	says(t, e.exits(t, 0, "install").Stdout, "nothing to do")
-	says(t, e.exits(t, 1, "tls", "disable", "--yes").Stderr, "remove tls.servers")
+	w := d.startTLSWriter(t, d.clientTLS(t, "ca.pem", "client.pem"))
+	says(t, d.run(0, "install").Stdout, "nothing to do")
+	says(t, d.run(1, "tls disable --yes").Stderr, "remove tls.servers")
 
-	e.edit(t, "# TLS\n", "tls: {managed: true}\n")
-	says(t, e.exits(t, 1, "install", "--yes").Stderr, "only your own authority", "zkctl tls rotate --authority")
-	says(t, e.exits(t, 0, "tls", "rotate", "--authority", "--yes").Stdout, "next: give all clients")
-	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/next/operator.pem"))
-	e.exits(t, 0, "tls", "rotate", "--authority", "--switch", "--yes")
-	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
-	e.exits(t, 0, "tls", "rotate", "--authority", "--finish", "--yes")
+	d.edit("# TLS\n", "tls: {managed: true}\n")
+	says(t, d.run(1, "install --yes").Stderr, "only your own authority", "zkctl tls rotate --authority")
+	says(t, d.run(0, "tls rotate --authority --yes").Stdout, "next: give all clients")
+	w.use(t, d.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/next/operator.pem"))
+	d.run(0, "tls rotate --authority --switch --yes")
+	w.use(t, d.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
+	d.run(0, "tls rotate --authority --finish --yes")
 
-	e.replaceLostAuthority(t, w)
+	d.replaceLostAuthority(t, w)
 
-	e.edit(t, "# TLS\n", own)
-	says(t, e.exits(t, 1, "install", "--yes").Stderr, "it would refuse", "put the former authority and the new one into")
-	pki.Write(t, e.dir, "ca.pem", append(ca.CertPEM(), testutil.ReadFile(t, e.path("hosts-tls/ca.pem"))...))
-	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk1 does not have the certificate in")
-	w.use(t, e.clientTLS(t, "ca.pem", "hosts-tls/operator.pem"))
-	r := e.exits(t, 0, "install", "--yes")
+	d.edit("# TLS\n", own)
+	says(t, d.run(1, "install --yes").Stderr, "it would refuse", "put the former authority and the new one into")
+	pki.Write(t, d.beside(""), "ca.pem", append(ca.CertPEM(), testutil.ReadFile(t, d.beside("hosts-tls/ca.pem"))...))
+	says(t, d.run(3, "tls status").Stdout, "zk1 does not have the certificate in")
+	w.use(t, d.clientTLS(t, "ca.pem", "hosts-tls/operator.pem"))
+	r := d.run(0, "install --yes")
 	says(t, r.Stdout, "clients that do not trust the authority", `+"CN=the operator's`)
 	saysNot(t, r.All(), "restart server")
-	w.use(t, e.clientTLS(t, "ca.pem", "client.pem"))
-	pki.Write(t, e.dir, "ca.pem", ca.CertPEM())
-	e.exits(t, 0, "tls", "rotate", "--yes")
-	e.exits(t, 0, "leader", "move", "--yes")
-	w.use(t, e.clientTLS(t, "ca.pem", "client.pem"))
-	w.check(t)
+	w.use(t, d.clientTLS(t, "ca.pem", "client.pem"))
+	pki.Write(t, d.beside(""), "ca.pem", ca.CertPEM())
+	d.run(0, "tls rotate --yes")
+	d.run(0, "leader move --yes")
+	w.use(t, d.clientTLS(t, "ca.pem", "client.pem"))
+	w.Halt()
+	must(t, w.Check(t.Context(), zkclient.Open(t, w.Client), w.Acked()))
 }
 
 // replaceLostAuthority replaces the authority of managed TLS without its key. Each step stops halfway at first.
-func (e *localEnsemble) replaceLostAuthority(t *testing.T, w *tlsWriter) {
+func (d *desk) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	t.Helper()
 	step := func(code int, flags ...string) string {
 		t.Helper()
-		return e.exits(t, code, append([]string{"tls", "rotate", "--authority", "--yes"}, flags...)...).All()
+		return d.run(code, "tls rotate --authority --yes "+strings.Join(flags, " ")).All()
 	}
-	must(t, os.Remove(e.path("hosts-tls/ca.key")))
-	must(t, os.CopyFS(e.path("old"), os.DirFS(e.path("hosts-tls"))))
-	says(t, e.exits(t, 3, "tls", "status").Stdout, "if it is lost: zkctl tls rotate --authority")
+	must(t, os.Remove(d.beside("hosts-tls/ca.key")))
+	must(t, os.CopyFS(d.beside("old"), os.DirFS(d.beside("hosts-tls"))))
+	says(t, d.run(3, "tls status").Stdout, "if it is lost: zkctl tls rotate --authority")
 	says(t, step(1, "--switch"), "there is no new one")
 
 	says(t, step(0, "--only", "zk1"), "next: complete this step on the other hosts")
-	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk2 does not trust the new authority yet", "step 1 of 3 is not finished")
+	says(t, d.run(3, "tls status").Stdout, "zk2 does not trust the new authority yet", "step 1 of 3 is not finished")
 	says(t, step(1, "--switch"), "zk2 does not trust")
-	e.exits(t, 0, "install", "--yes")
+	d.run(0, "install --yes")
 	says(t, step(0), "nothing to do", "--switch")
-	must(t, os.Rename(e.path("hosts-tls"), e.path("current")))
-	must(t, os.CopyFS(e.path("hosts-tls"), os.DirFS(e.path("old"))))
-	says(t, e.exits(t, 1, "install", "--yes").Stderr, "replaced with another copy")
-	must(t, os.RemoveAll(e.path("hosts-tls")))
-	says(t, e.exits(t, 0, "install").Stdout, "nothing to do")
-	must(t, os.Rename(e.path("current"), e.path("hosts-tls")))
-	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem"))
+	must(t, os.Rename(d.beside("hosts-tls"), d.beside("current")))
+	must(t, os.CopyFS(d.beside("hosts-tls"), os.DirFS(d.beside("old"))))
+	says(t, d.run(1, "install --yes").Stderr, "replaced with another copy")
+	must(t, os.RemoveAll(d.beside("hosts-tls")))
+	says(t, d.run(0, "install").Stdout, "nothing to do")
+	must(t, os.Rename(d.beside("current"), d.beside("hosts-tls")))
+	w.use(t, d.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem"))
 
 	step(0, "--switch", "--only", "zk1")
-	e.exits(t, 0, "restart", "--yes", "--only", "zk1") // it joins servers with certificates of the former authority
+	d.run(0, "restart --yes --only zk1") // it joins servers with certificates of the former authority
 	says(t, step(1, "--finish"), "zk2 has no certificate of the new authority yet")
 	step(0, "--switch")
-	says(t, e.exits(t, 3, "tls", "status").Stdout, "step 2 of 3 is done", "--finish")
-	w.use(t, e.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
+	says(t, d.run(3, "tls status").Stdout, "step 2 of 3 is done", "--finish")
+	w.use(t, d.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/operator.pem"))
 
 	step(0, "--finish", "--only", "zk1")
-	says(t, e.exits(t, 3, "tls", "status").Stdout, "zk2 still trusts another authority")
+	says(t, d.run(3, "tls status").Stdout, "zk2 still trusts another authority")
 	step(0, "--finish")
-	e.exits(t, 0, "tls", "status")
-	if n := len(authority.ParseCerts(testutil.ReadFile(t, e.path("hosts-tls/ca.pem")))); n != 1 {
+	d.run(0, "tls status")
+	if n := len(authority.ParseCerts(testutil.ReadFile(t, d.beside("hosts-tls/ca.pem")))); n != 1 {
 		t.Errorf("ca.pem has %d authorities", n)
 	}
-	former := e.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem")
+	former := d.clientTLS(t, "hosts-tls/ca.pem", "old/operator.pem")
 	for _, server := range w.servers {
 		if handshake(t.Context(), server, former) == nil {
 			t.Errorf("%s accepts a certificate of the former authority", server)

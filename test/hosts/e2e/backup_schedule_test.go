@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"encoding/base64"
 	"fmt"
 	"regexp"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -27,7 +27,7 @@ func scheduledBackups(t *testing.T, w *world) {
 	inv := w.scheduleBackup(t, time.Now().Add(-10*time.Minute))
 	says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 	w.wantPIDs(t, pids)
-	w.eventuallySays(t, "last backup: none yet", "status", "-i", inv)
+	w.awaitText(t, "last backup: none yet", "status", "-i", inv)
 
 	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
 	away := w.Others(w.Leader(t, inv))[0]
@@ -43,15 +43,14 @@ func scheduledBackups(t *testing.T, w *world) {
 		w.Healthy(t, inv)
 	}
 	for _, h := range w.Others(away) {
-		eventually(t, "a copy on "+h.Name, func() error {
-			_, err := h.Exec(t.Context(), "sh", "-c", "ls "+copiesDir+"/*.tar.gz")
-			return err
-		})
+		awaitIn(t, h, "ls "+copiesDir+"/*.tar.gz")
 		says(t, execIn(t, h, hostBinary+" backup list "+backupDir+" && stat -c '%U %a' "+backupDir+"/*"), "e2e", "zookeeper 600")
 	}
-	w.eventuallySays(t, backupDir+"/e2e-", "status", "-i", inv)
+	w.awaitText(t, backupDir+"/e2e-", "status", "-i", inv)
 	h := w.Others(away)[0]
-	file := testutil.TempFile(t, "copy.tar.gz", string(w.fetch(t, h, "cat $(ls "+copiesDir+"/*.tar.gz | head -n 1)")))
+	root, err := h.Root()
+	must(t, err)
+	file := w.Write(t, "copy.tar.gz", readText(t, testutil.Glob(t, root+copiesDir+"/*.tar.gz", 1)[0]))
 	must(t, away.Boot(t.Context()))
 	w.Healthy(t, inv)
 	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.OK(t, "backup", "list", "-i", inv).All())
@@ -64,7 +63,7 @@ func scheduledBackups(t *testing.T, w *world) {
 
 	w.bare(t)
 	w.OK(t, "restore", "-i", w.installed(t), "--yes", file)
-	k.check(t, plain, w.Servers)
+	w.verify(t, k, plain)
 	w.bare(t) // the next scene gets ordinary zxids
 }
 
@@ -77,55 +76,23 @@ func (w *world) scheduleBackup(t *testing.T, due time.Time) string {
 	return inv
 }
 
-// fetch returns the output of a script on a host, which may be binary.
-func (w *world) fetch(t *testing.T, h *testbed.Host, script string) []byte {
-	t.Helper()
-	data, err := base64.StdEncoding.DecodeString(execIn(t, h, script+" | base64"))
-	must(t, err)
-	return data
-}
-
 // backupFindings lets the copy fail on one host, and then makes all backups old.
 func (w *world) backupFindings(t *testing.T, inv string, h *testbed.Host) {
 	t.Helper()
-	now := func(h *testbed.Host, script string) { // a run by the timer may still hold the lock
-		eventually(t, "a backup on "+h.Name, func() error {
-			_, err := h.Exec(t.Context(), "sh", "-c", script, hostBinary)
-			return err
-		})
-	}
-	now(h, "chmod 0 "+copiesDir+`; "$0" server backup 2>&1 | grep 'backup.copy failed'`)
-	w.eventuallySays(t, h.Name+": backup-fails", "doctor", "-i", inv)
+	const backup = hostBinary + " server backup" // a run by the timer may still hold its lock
+	awaitIn(t, h, "chmod 0 "+copiesDir+"; "+backup+" 2>&1 | grep 'backup.copy failed'")
+	w.awaitText(t, h.Name+": backup-fails", "doctor", "-i", inv)
 	execIn(t, h, "chmod 755 "+copiesDir)
 	for _, h := range w.Servers {
-		now(h, `"$0" server backup`)
+		awaitIn(t, h, backup)
 	}
-	if got := strings.TrimSpace(execIn(t, h, "stat -c %U "+backupDir+"/*")); got != "zookeeper" {
-		t.Errorf("root's run must leave one backup, which belongs to the server's account: %q", got)
-	}
+	wantIn(t, h, "zookeeper", "stat -c %U "+backupDir+"/*") // root's run leaves one backup, which belongs to the server's account
 	saysNot(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-")
 	for _, command := range []string{"doctor", "status"} {
-		eventually(t, "an overdue backup", func() error { // the host that was down may still make up for its run
+		w.await(t, "an overdue backup", func(r fixture.Result) bool { // the host that was down may still make up for its run
 			harness.ExecAll(t, w.Servers, `sed -i 's/"good":"[0-9]*/"good":"2021/' /var/log/zkctl/backup.*.json`)
-			return w.prints(t, "backup-overdue", command, "-i", inv)
-		})
+			return strings.Contains(r.All(), "backup-overdue")
+		}, command, "-i", inv)
 	}
-	w.eventuallySays(t, "zk_backup_deadline_timestamp_seconds", "4lw", "mntr", "-i", inv)
-}
-
-// eventuallySays repeats a command until it prints a text. A server reads the record of the backups every five seconds.
-func (w *world) eventuallySays(t *testing.T, text string, args ...string) {
-	t.Helper()
-	eventually(t, text, func() error { return w.prints(t, text, args...) })
-}
-
-// prints returns an error, after a second, unless a command prints a text.
-func (w *world) prints(t *testing.T, text string, args ...string) error {
-	t.Helper()
-	out := w.Zkctl(t, args...).All()
-	if strings.Contains(out, text) {
-		return nil
-	}
-	time.Sleep(time.Second) // each attempt costs a process
-	return fmt.Errorf("zkctl %s printed\n%s", args[0], out)
+	w.awaitText(t, "zk_backup_deadline_timestamp_seconds", "4lw", "mntr", "-i", inv)
 }

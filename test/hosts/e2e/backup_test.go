@@ -4,10 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/go-zookeeper/zk"
-
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // backupAndRestore takes a backup while one host is away, and restores it: first on all hosts, then on two of three. The
@@ -27,13 +24,13 @@ func backupAndRestore(t *testing.T, w *world) {
 	file := testutil.GlobOne(t, filepath.Join(dir, "*"))
 	says(t, w.OK(t, "backup", "verify", file).Stdout, "valid")
 
-	w.later(t)
+	w.create(t, w.Servers, "/later")
 	says(t, w.Exits(t, 1, "restore", "-i", inv, file).All(), "nothing was changed")
 	w.OK(t, "restore", "-i", inv, "--yes", file)
-	k.check(t, inv, w.Servers)
+	w.verify(t, k, inv)
 	w.hasNot(t, w.Servers, "/later")
 
-	w.later(t)
+	w.create(t, w.Servers, "/later")
 	away = w.Others(w.Leader(t, inv))[1]
 	must(t, away.Unplug(t.Context()))
 	says(t, w.Exits(t, 3, "restore", "-i", inv, "--yes", file).All(), "not restored: "+away.Name)
@@ -42,33 +39,6 @@ func backupAndRestore(t *testing.T, w *world) {
 	w.OK(t, "stop", "-i", inv, "--only", away.Name, "--yes")
 	execIn(t, away, hostBinary+" server rejoin --config /etc/zkctl/zoo.cfg --yes")
 	w.OK(t, "start", "-i", inv, "--only", away.Name)
-	k.check(t, inv, w.Servers)
+	w.verify(t, k, inv)
 	w.hasNot(t, w.Servers, "/later")
-}
-
-// later creates a znode that the backup does not have.
-func (w *world) later(t *testing.T) {
-	t.Helper()
-	conn, _ := w.Connect(t, w.Servers)
-	defer conn.Close()
-	eventually(t, "create /later", func() error {
-		_, err := conn.Create("/later", nil, 0, zk.WorldACL(zk.PermAll))
-		return err
-	})
-}
-
-// hasNot checks that none of the servers has a znode.
-func (w *world) hasNot(t *testing.T, hosts []*testbed.Host, path string) {
-	t.Helper()
-	for _, h := range hosts {
-		conn, _ := w.Connect(t, []*testbed.Host{h})
-		eventually(t, "an answer of "+h.Name, func() error {
-			there, _, err := conn.Exists(path)
-			if there {
-				t.Errorf("%s has %s, which is not in the backup", h.Name, path)
-			}
-			return err
-		})
-		conn.Close()
-	}
 }

@@ -1,12 +1,13 @@
 package e2e
 
 import (
-	"encoding/json"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 )
 
 // happened is an entry of zkctl events -o json.
@@ -29,17 +30,12 @@ func whatHappened(t *testing.T, w *world) {
 	leader := w.newLeader(t, inv, old)
 	find := func(what string, fits func(happened) bool) {
 		t.Helper()
-		eventually(t, what, func() error {
-			r := w.OK(t, "events", "-i", inv, "--since", began, "-o", "json")
-			var list []happened
-			if err := json.Unmarshal([]byte(r.Stdout), &list); err != nil {
-				return err
-			}
-			if !slices.ContainsFunc(list, fits) {
-				return errors.New(r.Stdout)
-			}
-			return nil
-		})
+		r := w.await(t, what, func(r fixture.Result) bool {
+			return slices.ContainsFunc(testutil.JSON[[]happened](t, []byte(r.Stdout)), fits)
+		}, "events", "-i", inv, "--since", began, "-o", "json")
+		if r.Code != 0 {
+			t.Errorf("events exits with %d", r.Code)
+		}
 	}
 	find("the election after the kill", func(e happened) bool {
 		return e.Kind == "election" && e.FormerLeader == old.Name && e.Leader == leader.Name && strings.Contains(e.Cause, old.Name+", the leader, was killed")

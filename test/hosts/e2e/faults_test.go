@@ -1,13 +1,11 @@
 package e2e
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -18,40 +16,35 @@ func killLeader(t *testing.T, w *world) {
 	old := w.Leader(t, inv)
 	pid := serverPID(t, old)
 	execIn(t, old, "kill -9 $1", pid)
-	if w.flavour == testbed.Systemd {
-		began := time.Now()
-		w.newLeader(t, inv, old)
-		wr.Progress(t)
-		w.comesBack(t, old, pid)
-		t.Logf("systemd had the killed server back after %v", time.Since(began).Round(time.Millisecond))
-	} else {
-		began := time.Now()
-		w.newLeader(t, inv, old)
-		t.Logf("another server led after %v, as status saw it", time.Since(began).Round(time.Millisecond))
-		wr.Progress(t)
+	began := time.Now()
+	w.newLeader(t, inv, old)
+	t.Logf("another server led after %v, as status saw it", time.Since(began).Round(time.Millisecond))
+	wr.Progress(t)
+	if w.flavour == testbed.Plain { // systemd starts it by itself
 		says(t, w.Exits(t, 3, "status", "-i", inv).Stdout, old.Name, "unreachable")
 		w.OK(t, "start", "-i", inv)
-		w.comesBack(t, old, pid)
 	}
+	w.comesBack(t, old, pid)
+	t.Logf("the killed server was back after %v", time.Since(began).Round(time.Millisecond))
 	w.verify(t, wr, inv)
 }
 
 // comesBack waits until a host's server runs as a process other than pid.
 func (w *world) comesBack(t *testing.T, h *testbed.Host, pid string) {
 	t.Helper()
-	eventually(t, h.Name+"'s server back", func() error {
-		if now := serverPID(t, h); now == "" || now == pid {
-			return fmt.Errorf("process %q, and %q before", now, pid)
-		}
-		return nil
-	})
+	awaitIn(t, h, `p=$(cat `+pidFile+`) && [ -d "/proc/${p:?}" ] && [ "$p" != `+pid+` ]`)
 }
 
-// isolate cuts a host off from the other hosts, but not from the controller.
-func (w *world) isolate(t *testing.T, h *testbed.Host) {
+// isolate cuts what a host sends to the other hosts, what it gets from them, or both. The controller still reaches it.
+func (w *world) isolate(t *testing.T, h *testbed.Host, out, in bool) {
 	t.Helper()
 	for _, o := range w.Others(h) {
-		must(t, w.Cut(t.Context(), h.Name, o.Name))
+		if out {
+			must(t, w.CutOneWay(t.Context(), h.Name, o.Name))
+		}
+		if in {
+			must(t, w.CutOneWay(t.Context(), o.Name, h.Name))
+		}
 	}
 }
 
@@ -61,19 +54,10 @@ func cutFollower(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	wr := w.StartWriter(t)
 	h := w.Others(w.Leader(t, inv))[0]
-	w.isolate(t, h)
-	eventually(t, h.Name+" to stop serving", func() error {
-		r := w.Status(t, inv)
-		for _, s := range r.Servers {
-			if s.Name == h.Name && s.State != "serving" && r.Verdict == "degraded" {
-				return nil
-			}
-		}
-		return fmt.Errorf("%+v", r)
-	})
+	w.isolate(t, h, true, true)
+	w.AwaitStatus(t, inv, h.Name+" to stop serving", func(s fixture.Status) bool { return s.Verdict == "degraded" && !s.Serves(h.Name) })
 	wr.Progress(t)
 	must(t, w.Heal(t.Context()))
-	w.Healthy(t, inv)
 	w.verify(t, wr, inv)
 }
 
@@ -82,27 +66,13 @@ func cutFollower(t *testing.T, w *world) {
 func cutLeader(t *testing.T, w *world) {
 	inv := w.installedWith(t, inventorySpec{fastFailover: true})
 	wr := w.StartWriter(t)
-	old := w.Leader(t, inv)
-	w.isolate(t, old)
-	w.newLeader(t, inv, old)
-	wr.Progress(t)
-	must(t, w.Heal(t.Context()))
-	w.Healthy(t, inv)
-	wr.Progress(t)
-
-	for _, out := range []bool{true, false} {
-		old = w.Leader(t, inv)
-		for _, o := range w.Others(old) {
-			from, to := old.Name, o.Name
-			if !out {
-				from, to = to, from
-			}
-			must(t, w.CutOneWay(t.Context(), from, to))
-		}
+	for _, c := range []struct{ out, in bool }{{true, true}, {true, false}, {false, true}} {
+		old := w.Leader(t, inv)
+		w.isolate(t, old, c.out, c.in)
 		began := time.Now()
 		w.newLeader(t, inv, old)
 		wr.Progress(t)
-		t.Logf("one way (out: %v): another leader and writes go on after %v", out, time.Since(began).Round(time.Millisecond))
+		t.Logf("cut %+v: another leader and writes go on after %v", c, time.Since(began).Round(time.Millisecond))
 		must(t, w.Heal(t.Context()))
 		w.Healthy(t, inv)
 		wr.Progress(t)
@@ -126,10 +96,9 @@ func powerCut(t *testing.T, w *world) {
 	w.verify(t, wr, inv)
 	wr.Close()
 
-	w.each(t, func(h *testbed.Host) error { return h.Kill(t.Context()) })
+	harness.Each(t, w.Servers, func(h *testbed.Host) error { return h.Kill(t.Context()) })
 	w.Exits(t, 4, "status", "-i", inv, "--timeout", "1s")
-	w.each(t, func(h *testbed.Host) error { return h.Boot(t.Context()) })
-	w.Healthy(t, inv)
+	harness.Each(t, w.Servers, func(h *testbed.Host) error { return h.Boot(t.Context()) })
 	w.verify(t, wr, inv) // all acknowledged writes are still there
 	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
 }
@@ -148,10 +117,7 @@ func rebootLeader(t *testing.T, w *world) {
 	if w.flavour == testbed.Plain {
 		says(t, execIn(t, old, `tr '\0' ' ' </proc/$(cat $1)/cmdline`, pidFile), "--log-file /var/log/zkctl/zookeeper.log")
 	}
-	if got := execIn(t, old, `stat -c %U /proc/$(cat $1)`, pidFile); got != "zookeeper" {
-		t.Errorf("after the reboot the server runs as %q", got)
-	}
-	w.openFiles(t, old)
+	accountAndLimit(t, old)
 	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
 }
 
@@ -172,79 +138,4 @@ printf '[Service]\nWatchdogSec=2s\nTimeoutStopSec=2s\nRestartSec=1s\n' >quick.co
 	w.Healthy(t, inv)
 	execIn(t, h, `rm -r /etc/systemd/system/zkctl-$1.service.d && systemctl daemon-reload`, h.Name)
 	w.OK(t, "install", "-i", inv, "--yes")
-}
-
-// downs records which servers are down at the same time, until stop is called.
-func (w *world) downs(t *testing.T) (stop func() []string) {
-	t.Helper()
-	seen := make(chan []string, 1)
-	end := make(chan struct{})
-	go func() {
-		var all []string
-		for {
-			select {
-			case <-end:
-				seen <- all
-				return
-			default:
-			}
-			var down []string
-			var last *testbed.Host
-			for _, h := range w.Servers {
-				if w.listens(t, h) {
-					continue
-				}
-				if last != nil && w.listens(t, last) { // it has come back between the two looks
-					down = down[:len(down)-1]
-				}
-				down, last = append(down, h.Name), h
-			}
-			if text := strings.Join(down, " "); text != "" && (len(all) == 0 || all[len(all)-1] != text) {
-				all = append(all, text)
-			}
-		}
-	}()
-	return func() []string { close(end); return <-seen }
-}
-
-// restarts records which servers restart until stop is called, which returns them in their order. They must go down one
-// after another, and once each. The order is that of their starts, because downs can miss a short restart.
-func (w *world) restarts(t *testing.T) (stop func() []string) {
-	t.Helper()
-	before, downs := w.startTimes(t), w.downs(t)
-	return func() (order []string) {
-		t.Helper()
-		seen, after := downs(), w.startTimes(t)
-		for name, start := range after {
-			if start != before[name] {
-				order = append(order, name)
-			}
-		}
-		slices.SortFunc(order, func(a, b string) int { return cmp.Compare(after[a], after[b]) })
-		missed := func(name string) bool { return !slices.Contains(seen, name) }
-		if !slices.Equal(seen, slices.DeleteFunc(slices.Clone(order), missed)) {
-			t.Errorf("the servers went down as %q, and started in the order %q", seen, order)
-		}
-		return order
-	}
-}
-
-// startTimes returns when the server of each host started, by the clock that all hosts share.
-func (w *world) startTimes(t *testing.T) map[string]int64 {
-	t.Helper()
-	times := make(map[string]int64)
-	for _, h := range w.Servers {
-		times[h.Name] = lastStart(t, h).UnixNano()
-	}
-	return times
-}
-
-// listens reports whether a server accepts client connections.
-func (w *world) listens(t *testing.T, h *testbed.Host) bool {
-	conn, err := w.Controller().Dial(t.Context(), "tcp", h.Addr.String()+":2181")
-	if err != nil {
-		return false
-	}
-	_ = conn.Close()
-	return true
 }

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,60 +13,50 @@ import (
 
 // TestLocalRescue deletes the data directories of all servers while they run, and later all their files.
 func TestLocalRescue(t *testing.T) {
-	d := newLocalUser(t)
-	inv := demoInventory(t)
-	d.uninstallAtEnd(t, "-i", inv)
-	d.exits(t, 0, "install", "-i", inv, "--yes")
-	d.exits(t, 0, "znode", "create", "-i", inv, "/kept", "acknowledged")
-	dirs, err := filepath.Glob(filepath.Join(d.home, ".zkctl/local/zk?/zkdata*"))
-	if err != nil || len(dirs) != 6 {
-		t.Fatal(dirs, err)
-	}
+	d := demoDesk(t)
+	d.run(0, "install --yes")
+	d.run(0, "znode create /kept acknowledged")
+	dirs := testutil.Glob(t, filepath.Join(d.base, "zk?/zkdata*"), 6)
 	for _, dir := range dirs {
 		must(t, os.Rename(dir, filepath.Join(t.TempDir(), "moved"))) // RemoveAll could meet a new file
 	}
-	for _, name := range []string{"zk1", "zk2", "zk3"} {
-		log := filepath.Join(d.home, ".zkctl/local", name, "log/zookeeper.log")
-		testutil.Waiter{Limit: time.Minute, Pause: 20 * time.Millisecond}.Until(t, name+" reports files-gone", func() bool {
-			return strings.Contains(readText(t, log), "files-gone")
+	for id := 1; id <= 3; id++ {
+		testutil.Waiter{Limit: time.Minute, Pause: 20 * time.Millisecond}.Until(t, fmt.Sprint("files-gone of zk", id), func() bool {
+			return strings.Contains(readText(t, d.path(id, "log/zookeeper.log")), "files-gone")
 		})
 	}
-	says(t, d.exits(t, 4, "status", "-i", inv).Stdout, "zk2: files-gone (error)", dirs[2], "restart --rescue")
-	says(t, d.exits(t, 4, "doctor", "-i", inv).Stdout, "zkctl restart -i "+inv+" --rescue")
-	for _, args := range [][]string{{"stop"}, {"stop", "--only", "zk1"}, {"restart"}, {"restart", "--at-once"}, {"install"}, {"install", "--start-empty"}, {"uninstall"}} {
-		says(t, d.exits(t, 1, append(args, "-i", inv, "--yes")...).Stderr, "only in memory", "zkctl restart --rescue")
+	says(t, d.run(4, "status").Stdout, "zk2: files-gone (error)", dirs[2], "restart --rescue")
+	says(t, d.run(4, "doctor").Stdout, "zkctl restart -i "+d.file+" --rescue")
+	for _, command := range []string{"stop", "stop --only zk1", "restart", "restart --at-once", "install", "install --start-empty", "uninstall"} {
+		says(t, d.run(1, command+" --yes").Stderr, "only in memory", "zkctl restart --rescue")
 	}
-	program := testutil.ReadFile(t, d.bin)
-	other := filepath.Join(t.TempDir(), "zkctl")
-	must(t, os.WriteFile(other, append(program, 0), 0o755))
-	says(t, d.exits(t, 1, "upgrade", "-i", inv, "--binary", other, "--yes").Stderr, "only in memory")
+	other := anotherBuild(t)
+	says(t, d.run(1, "upgrade --binary "+other+" --yes").Stderr, "only in memory")
 	backups := t.TempDir()
-	says(t, d.exits(t, 0, "backup", "-i", inv, "--to", backups).All(), "from its memory")
+	says(t, d.run(0, "backup --to "+backups).All(), "from its memory")
 	for _, dir := range dirs {
 		if _, err := os.Stat(dir); err == nil {
 			t.Errorf("%s was created again", dir)
 		}
 	}
 
-	d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes")
-	says(t, d.exits(t, 0, "install", "-i", inv, "--yes").Stdout, "nothing to do") // no small file is missing
-	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").Stdout, "acknowledged")
-	says(t, d.exits(t, 0, "restart", "-i", inv, "--rescue", "--yes").Stdout, "nothing to do")
+	d.run(0, "restart --rescue --yes")
+	says(t, d.run(0, "install --yes").Stdout, "nothing to do") // no small file is missing
+	says(t, d.run(0, "znode get /kept").Stdout, "acknowledged")
+	says(t, d.run(0, "restart --rescue --yes").Stdout, "nothing to do")
 
-	d.exits(t, 0, "znode", "delete", "-i", inv, "/kept")
-	files, _ := filepath.Glob(filepath.Join(backups, "*.tar.gz"))
-	d.exits(t, 0, append([]string{"restore", "-i", inv, "--yes"}, files...)...)
-	says(t, d.exits(t, 0, "znode", "get", "-i", inv, "/kept").Stdout, "acknowledged")
+	d.run(0, "znode delete /kept")
+	d.run(0, "restore --yes "+testutil.GlobOne(t, filepath.Join(backups, "*.tar.gz")))
+	says(t, d.run(0, "znode get /kept").Stdout, "acknowledged")
 
 	// Now zoo.cfg, the logs and the program go too.
-	must(t, os.Rename(filepath.Join(d.home, ".zkctl/local"), filepath.Join(t.TempDir(), "moved")))
-	e := &localEnsemble{d, string(testutil.ReadFile(t, inv))}
-	e.edit(t, "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 70\n")
-	e.awaitStatus(t, "files-gone (error)", 3)
-	says(t, e.exits(t, 1, "restart", "--rescue", "--yes").Stderr, "changes that were not applied", "zkctl inventory pull localhost")
-	e.edit(t)
-	says(t, e.exits(t, 0, "backup", "--to", t.TempDir()).All(), "from its memory")
-	says(t, e.exits(t, 0, "restart", "--rescue", "--yes").Stdout, "HEALTHY")
-	says(t, e.exits(t, 0, "install", "--yes").Stdout, "nothing to do")
-	says(t, e.exits(t, 0, "znode", "get", "/kept").Stdout, "acknowledged")
+	must(t, os.Rename(d.base, filepath.Join(t.TempDir(), "moved")))
+	d.edit("\nconfig:\n", "\nconfig:\n  maxClientCnxns: 70\n")
+	d.await("status", "files-gone (error)", 3)
+	says(t, d.run(1, "restart --rescue --yes").Stderr, "changes that were not applied", "zkctl inventory pull localhost")
+	d.edit()
+	says(t, d.run(0, "backup --to "+t.TempDir()).All(), "from its memory")
+	says(t, d.run(0, "restart --rescue --yes").Stdout, "HEALTHY")
+	says(t, d.run(0, "install --yes").Stdout, "nothing to do")
+	says(t, d.run(0, "znode get /kept").Stdout, "acknowledged")
 }

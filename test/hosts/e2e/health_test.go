@@ -1,14 +1,12 @@
 package e2e
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -29,31 +27,23 @@ func TestHealth(t *testing.T) {
 // finds waits until the first finding of doctor has a code, and returns its output as text.
 func (w *world) finds(t *testing.T, inv, code string) string {
 	t.Helper()
-	var r fixture.Result
-	eventually(t, code, func() error {
-		r = w.Zkctl(t, "doctor", "-i", inv)
-		if first, _, _ := strings.Cut(r.Stdout, "\n"); r.Code != 3 || !strings.Contains(first, code+" (") {
-			return errors.New(r.All())
-		}
-		return nil
-	})
+	r := w.await(t, code, func(r fixture.Result) bool {
+		first, _, _ := strings.Cut(r.Stdout, "\n")
+		return r.Code == 3 && strings.Contains(first, code+" (")
+	}, "doctor", "-i", inv)
 	return strings.Join(strings.Fields(r.Stdout), " ")
 }
 
 // survives waits until status has tried the links, and tolerates so many failures.
 func (w *world) survives(t *testing.T, inv string, failures int) {
 	t.Helper()
-	eventually(t, fmt.Sprint(failures, " tolerated failures"), func() error {
-		var s struct {
-			Failures int  `json:"tolerated_failures"`
-			Tried    bool `json:"links_tried"`
-		}
-		r := w.Zkctl(t, "status", "-i", inv, "-o", "json")
-		if must(t, json.Unmarshal([]byte(r.Stdout), &s)); !s.Tried || s.Failures != failures || (r.Code == 0) != (failures > 0) {
-			return errors.New(r.All())
-		}
-		return nil
-	})
+	type links struct {
+		Failures int  `json:"tolerated_failures"`
+		Tried    bool `json:"links_tried"`
+	}
+	w.await(t, fmt.Sprint(failures, " tolerated failures"), func(r fixture.Result) bool {
+		return testutil.JSON[links](t, []byte(r.Stdout)) == links{failures, true} && (r.Code == 0) == (failures > 0)
+	}, "status", "-i", inv, "-o", "json")
 	says(t, w.OK(t, "4lw", "-i", inv, "mntr").Stdout, fmt.Sprintf("zk_tolerated_failures\t%d\n", failures))
 }
 
@@ -62,18 +52,15 @@ func closedQuorumPorts(t *testing.T, w *world) {
 	w.survives(t, inv, 1)
 	leader, pids := w.Leader(t, inv), w.pids(t)
 	followers := w.Others(leader)
-	for _, h := range followers {
-		execIn(t, h, "ip rule add ipproto tcp sport 2888 blackhole")
-		defer execIn(t, h, "ip rule del ipproto tcp sport 2888 blackhole || :")
-	}
+	const rule = "ipproto tcp sport 2888 blackhole"
+	harness.ExecAll(t, followers, "ip rule add "+rule)
+	undo(t, followers, "ip rule del "+rule+" || :")
 	says(t, w.finds(t, inv, "quorum-port-closed"), "(error)", "port 2888 of "+followers[0].Name)
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes").All(), "restart "+leader.Name+": refused", "port 2888")
 	says(t, w.Exits(t, 1, "leader", "move", followers[0].Name, "-i", inv, "--yes").All(), "could not serve afterwards")
 	w.wantPIDs(t, pids)
 	w.survives(t, inv, 0)
-	for _, h := range followers {
-		execIn(t, h, "ip rule del ipproto tcp sport 2888 blackhole")
-	}
+	harness.ExecAll(t, followers, "ip rule del "+rule)
 	w.survives(t, inv, 1)
 }
 
@@ -119,7 +106,7 @@ func removedHostBoots(t *testing.T, w *world) {
 // A sound ensemble has no finding after any of zkctl's own operations, however many follow each other.
 func ownOperations(t *testing.T, w *world) {
 	inv, dir := w.installed(t), t.TempDir()
-	next := testutil.WriteFile(t, dir+"/next", string(testutil.ReadFile(t, ensemble.Binary(t)))+"another build", 0o755)
+	next := anotherBuild(t)
 	operations := []string{"leader move --yes", "stop --yes;start", "upgrade --yes --binary " + next, "rollback --yes", "install --yes", "purge", "backup --to " + dir,
 		"tls enable --yes", "tls rotate --yes", "tls disable --yes", "rename h1 first --yes", "restart --at-once --yes"}
 	for range 10 {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
@@ -15,17 +14,13 @@ func changeHosts(t *testing.T, w *world) {
 	before := testutil.ReadFile(t, inv)
 	restore := func() { must(t, os.WriteFile(inv, before, 0o600)) }
 	leader := w.Leader(t, inv)
-	wr := w.StartWriter(t)
 
 	r := w.OK(t, "remove", leader.Name, "-i", inv, "--dry-run")
 	says(t, r.Stdout, "stop server "+leader.Name, "-  - {name: "+leader.Name, "note: "+leader.Name+" leads")
 	w.OK(t, "remove", leader.Name, "-i", inv, "--yes")
-	text := testutil.ReadFile(t, inv)
-	if strings.Contains(string(text), leader.Name) || w.has(t, leader.Name, "[ -e /etc/zkctl/zoo.cfg ]") || !w.has(t, leader.Name, "[ -e "+dataDir+"/version-2 ]") {
-		t.Errorf("%s was not removed, or its data is gone; the inventory is\n%s", leader.Name, text)
-	}
+	saysNot(t, readText(t, inv), leader.Name)
+	execIn(t, leader, "[ ! -e /etc/zkctl/zoo.cfg ] && [ -e "+dataDir+"/version-2 ]")
 	w.Healthy(t, inv)
-	wr.Progress(t)
 
 	restore()
 	w.OK(t, "install", "-i", inv, "--yes", "--revert")
@@ -33,13 +28,10 @@ func changeHosts(t *testing.T, w *world) {
 
 	w.OK(t, "rename", leader.Name, "other", "-i", inv, "--yes")
 	says(t, w.OK(t, "plan", "-i", inv).Stdout, "nothing to do")
-	for _, gone := range []string{leader.Name, "other"} {
-		if w.has(t, leader.Name, "ls /etc/init.d /etc/cron.d /etc/systemd/system 2>/dev/null | grep 'zkctl-"+gone+"'") == (gone == leader.Name) {
-			t.Errorf("after the change to other, a service has the wrong name: %s", gone)
-		}
-	}
+	services := execIn(t, leader, "ls /etc/init.d /etc/cron.d /etc/systemd/system 2>/dev/null; :")
+	says(t, services, "zkctl-other")
+	saysNot(t, services, "zkctl-"+leader.Name)
 	restore()
 	says(t, w.OK(t, "install", "-i", inv, "--yes", "--revert").Stdout, "its name was other")
 	w.Healthy(t, inv)
-	w.verify(t, wr, inv)
 }

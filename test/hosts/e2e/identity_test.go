@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -21,12 +21,6 @@ func TestIdentity(t *testing.T) {
 		{name: "wrong address", run: wrongAddress},
 		{name: "disks not mounted", run: disksNotMounted},
 	})
-}
-
-// file writes a file in the directory of the scene, and returns its path.
-func (w *world) file(t *testing.T, name, text string) string {
-	t.Helper()
-	return testutil.WriteFile(t, filepath.Join(w.Dir, name), text, 0o600)
 }
 
 // refused runs commands that must fail with a text, and that must not restart a server.
@@ -43,7 +37,7 @@ func outdatedInventory(t *testing.T, w *world) {
 	const secret = "super:kept0out0of0the0record="
 	h := w.Servers
 	text := inventorySpec{config: []string{"DigestAuthenticationProvider.superDigest: " + secret}}.text(h[:3])
-	inv, old := w.file(t, "hosts.yaml", text), w.file(t, "old.yaml", text)
+	inv, old := w.Write(t, "hosts.yaml", text), w.Write(t, "old.yaml", text)
 	w.OK(t, "install", "-i", inv, "--yes")
 	wr := w.StartWriter(t, h[:2]...)
 	w.OK(t, "replace", h[2].Name, "--address", h[3].Addr.String(), "-i", inv, "--yes")
@@ -62,29 +56,27 @@ func outdatedInventory(t *testing.T, w *world) {
 	says(t, found, "inventory-outdated", "zkctl inventory pull root@"+h[0].Addr.String())
 	saysNot(t, found, "zkctl install -i", "zkctl start")
 	wr.Progress(t)
-	w.verify(t, wr, inv, []*testbed.Host{h[0], h[1], h[3]}...)
+	w.verify(t, wr, inv, h[0], h[1], h[3])
 
 	pulled := w.OK(t, "inventory", "pull", "ops@"+h[3].Addr.String()).Stdout
 	saysNot(t, pulled+execIn(t, h[0], "cat /var/lib/zkctl-host/*"), "kept0out")
-	cmd := w.Command(t, fixture.Line("plan", "-i", w.file(t, "pulled.yaml", pulled)))
-	cmd.Env = append(cmd.Env, "ZKCTL_DIGESTAUTHENTICATIONPROVIDER_SUPERDIGEST="+secret)
-	says(t, cmd.Start(t).Wait(t).Stdout, "nothing to do")
+	withSecret := w.withEnv("ZKCTL_DIGESTAUTHENTICATIONPROVIDER_SUPERDIGEST=" + secret)
+	says(t, withSecret.OK(t, "plan", "-i", w.Write(t, "pulled.yaml", pulled)).Stdout, "nothing to do")
 
 	plain := testutil.ReadFile(t, inv)
 	w.OK(t, "tls", "enable", "-i", inv, "--yes")
-	old = w.file(t, "old.yaml", string(plain))
+	old = w.Write(t, "old.yaml", string(plain))
 	says(t, w.Exits(t, 1, "plan", "-i", old).Stdout, "revision 3", "TLS would be switched off")
 	says(t, w.OK(t, "plan", "-i", old, "--revert").Stdout, "revision 3", "restart")
 }
 
 func secondEnsemble(t *testing.T, w *world) {
 	hosts := w.Servers[:3]
-	first := w.file(t, "first.yaml", inventorySpec{}.text(hosts))
+	first := w.installedWith(t, inventorySpec{hosts: hosts})
 	text := inventorySpec{extra: "ports: {client: 2182, quorum: 2889, election: 3889}\npaths: {baseDir: /var/lib/zkctl/second}"}.text(hosts)
-	second := w.file(t, "second.yaml", strings.Replace(text, "name: e2e", "name: second", 1))
-	w.OK(t, "install", "-i", first, "--yes")
+	second := w.Write(t, "second.yaml", strings.Replace(text, "name: e2e", "name: second", 1))
 	wr, pids := w.StartWriter(t, hosts...), w.pids(t)
-	w.refused(t, w.file(t, "same-name.yaml", text), "also named e2e", "install -y", "uninstall -y")
+	w.refused(t, w.Write(t, "same-name.yaml", text), "also named e2e", "install -y", "uninstall -y")
 
 	w.OK(t, "install", "-i", second, "--yes")
 	for _, inv := range []string{first, second} {
@@ -103,15 +95,13 @@ func secondEnsemble(t *testing.T, w *world) {
 	says(t, w.OK(t, "plan", "-i", second).Stdout, "nothing to do")
 	w.OK(t, "uninstall", "-i", second, "--yes", "--delete-data")
 	w.OK(t, "uninstall", "-i", first, "--yes", "--delete-data")
-	if left := execIn(t, hosts[0], "ls -d /var/lib/zkctl-host /etc/profile.d/zkctl.sh /etc/systemd/system/zkctl-* 2>/dev/null; :"); left != "" {
-		t.Errorf("uninstall left %s", left)
-	}
+	wantIn(t, hosts[0], "", "ls -d /var/lib/zkctl-host /etc/profile.d/zkctl.sh /etc/systemd/system/zkctl-* 2>/dev/null; :")
 }
 
 func wrongAddress(t *testing.T, w *world) {
 	h := w.Servers
 	inventory := func(name string, a, b *testbed.Host) string {
-		return w.file(t, name, fmt.Sprintf("ssh: {user: root}\nconfig: {tickTime: 500}\nhosts: [{name: zk1, address: %s}, {name: zk2, address: %s}]\n", a.Addr, b.Addr))
+		return w.Write(t, name, fmt.Sprintf("ssh: {user: root}\nconfig: {tickTime: 500}\nhosts: [{name: zk1, address: %s}, {name: zk2, address: %s}]\n", a.Addr, b.Addr))
 	}
 	production, staging, mistaken := inventory("production.yaml", h[0], h[1]), inventory("staging.yaml", h[2], h[3]), inventory("mistaken.yaml", h[2], h[1])
 	w.OK(t, "install", "-i", production, "--yes")
@@ -128,30 +118,21 @@ func wrongAddress(t *testing.T, w *world) {
 
 func disksNotMounted(t *testing.T, w *world) {
 	hosts := w.Servers[:3]
-	mount := func(hosts ...*testbed.Host) {
-		for _, h := range hosts {
-			execIn(t, h, "mkdir -p /var/lib/zkctl/disk /data && mount --bind /var/lib/zkctl/disk /data")
-		}
-	}
-	mount(hosts...)
-	inv := w.file(t, "hosts.yaml", inventorySpec{extra: "paths: {baseDir: /data/zk, binary: " + hostBinary + "}"}.text(hosts))
-	w.OK(t, "install", "-i", inv, "--yes")
+	const mount = "mkdir -p /var/lib/zkctl/disk /data && mount --bind /var/lib/zkctl/disk /data"
+	harness.ExecAll(t, hosts, mount)
+	inv := w.installedWith(t, inventorySpec{hosts: hosts, extra: "paths: {baseDir: /data/zk, binary: " + hostBinary + "}"})
 	kept := w.keep(t, hosts)
 	w.OK(t, "stop", "-i", inv, "--yes")
-	for _, h := range hosts {
-		execIn(t, h, "umount /data")
-	}
+	harness.ExecAll(t, hosts, "umount /data")
 	w.refused(t, inv, "/data, which is not mounted", "install -y", "plan", "uninstall -y --delete-data")
 	found := w.Exits(t, 4, "doctor", "-i", inv).Stdout
 	says(t, found, "data-missing", "mount -a")
 	saysNot(t, found, "zkctl install", "zkctl start")
 
-	mount(hosts[:2]...)
+	harness.ExecAll(t, hosts[:2], mount)
 	w.refused(t, inv, "/data, which is not mounted", "install -y")
-	if left := execIn(t, hosts[2], "ls /data"); left != "" {
-		t.Errorf("the root file system has %s in place of the disk", left)
-	}
-	mount(hosts[2])
+	wantIn(t, hosts[2], "", "ls /data")
+	execIn(t, hosts[2], mount)
 	w.OK(t, "start", "-i", inv)
-	kept.check(t, inv, hosts)
+	w.verify(t, kept, inv, hosts...)
 }

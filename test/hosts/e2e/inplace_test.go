@@ -3,11 +3,7 @@ package e2e
 import (
 	"fmt"
 	"slices"
-	"strings"
-	"sync/atomic"
 	"testing"
-
-	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tuning"
@@ -15,56 +11,35 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// stayers has a client on each host, and returns a function that reports how often they have lost a connection since its last call.
-func (w *world) stayers(t *testing.T) (lost func() int32) {
-	t.Helper()
-	var n atomic.Int32
-	var conns []*zk.Conn
-	for _, h := range w.Servers {
-		conn, events := w.Connect(t, []*testbed.Host{h})
-		conns = append(conns, conn)
-		go func() {
-			had := false
-			for e := range events {
-				if had && e.State == zk.StateDisconnected {
-					n.Add(1)
-				}
-				had = e.State == zk.StateHasSession
-			}
-		}()
-	}
-	lost = func() int32 {
-		for _, conn := range conns {
-			eventually(t, "an answer", func() error { _, _, err := conn.Exists("/"); return err })
-		}
-		return n.Swap(0)
-	}
-	lost()
-	return lost
-}
-
 // keepConnections restarts servers in place, and makes them fail there.
 func keepConnections(t *testing.T, w *world) {
 	patient := []string{"minSessionTimeout: 30000", "maxSessionTimeout: 30000"} // a busy machine may take seconds to start a program
 	inv := w.installedWith(t, inventorySpec{config: patient})
 	processes := func() []string { return lists.Map(w.Servers, func(h *testbed.Host) string { return serverPID(t, h) }) }
-	lost, pids := w.stayers(t), processes()
-	says(t, w.OK(t, "restart", "-i", inv, "--yes").Stdout, "clients will stay connected")
+	pids := processes()
+	const stay = "clients will stay connected" // the fixture holds zkctl to that
+	r := w.OK(t, "restart", "-i", inv, "--yes")
+	says(t, r.Stdout, stay)
+	saysNot(t, r.All(), "have to reconnect")
 	patient = append(patient, "snapCount: 5000")
-	inv = w.installedWith(t, inventorySpec{config: patient})
-	if lost() != 0 || !slices.Equal(processes(), pids) {
-		t.Error("a restart or a setting has closed connections")
+	inv = w.inventory(t, inventorySpec{config: patient})
+	r = w.OK(t, "install", "-i", inv, "--yes")
+	says(t, r.Stdout, stay)
+	saysNot(t, r.All(), "have to reconnect")
+	if !slices.Equal(processes(), pids) {
+		t.Error("a restart or a setting has replaced a process")
 	}
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	says(t, w.OK(t, "events", "-i", inv).Stdout, "connected through the restart", "restart in place")
 	says(t, w.OK(t, "restart", "-i", inv, "--dry-run", "--reboot").Stdout, "will have to reconnect, possibly more than once: the host reboots")
 
 	h := w.Others(w.Leader(t, inv))[0]
+	wr := w.StartWriter(t, h)
 	says(t, w.OK(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--close-connections").Stdout, "--close-connections asks for that")
-	if lost() == 0 || slices.Equal(processes(), pids) {
+	if wr.Close(); wr.Report().Dropped == 0 || slices.Equal(processes(), pids) {
 		t.Error("--close-connections has kept the process or its connections")
 	}
-	if strings.Contains(execIn(t, h, "cat /proc/1/comm"), "systemd") {
+	if w.flavour == testbed.Systemd {
 		appliesDropIn(t, w, inv, h)
 	}
 
@@ -92,8 +67,5 @@ func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 	w.Healthy(t, inv)
 	cmd := w.Command(t, fixture.Line(restart...)).Start(t)
 	w.CountFault()
-	r := cmd.Wait(t)
-	if says(t, r.All(), "it is stopped and started", "has ended"); r.Code != 0 {
-		t.Errorf("exit status %d", r.Code)
-	}
+	says(t, ends(t, cmd, 0), "it is stopped and started", "has ended")
 }

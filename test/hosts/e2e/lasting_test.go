@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -29,12 +28,7 @@ systemctl restart systemd-logind`)
 // outlasts waits until logind has ended all sessions of ops with their processes. The server must still serve.
 func (w *world) outlasts(t *testing.T, inv string) {
 	t.Helper()
-	eventually(t, "the end of the sessions", func() error {
-		if left := execIn(t, w.Servers[0], `grep -ls "user-$(id -u ops).slice/session-" /proc/[0-9]*/cgroup; :`); left != "" {
-			return errors.New(left)
-		}
-		return nil
-	})
+	awaitIn(t, w.Servers[0], `! grep -ls "user-$(id -u ops).slice/session-" /proc/[0-9]*/cgroup | grep . >&2`)
 	w.OK(t, "status", "-i", inv)
 }
 
@@ -85,12 +79,7 @@ engine: apache
 apache: {version: 3.8.0, config: /opt/old/zoo.cfg, dataDir: /tmp/zookeeper, user: ops, start: /opt/old/start}
 ports: {client: 2182}
 hosts: [{name: h1, id: 1, address: `+h.Addr.String()+`}]`)
-	eventually(t, "the server", func() error {
-		if r := w.Zkctl(t, "status", "-i", inv); r.Code != 0 {
-			return errors.New(r.All())
-		}
-		return nil
-	})
+	w.awaitExit(t, 0, "status", "-i", inv)
 	says(t, w.OK(t, "plan", "-i", inv).All(), "dataDir /tmp/zookeeper is ", "in its zoo.cfg")
 	says(t, w.Exits(t, 3, "doctor", "-i", inv).Stdout, "data-volatile")
 	w.OK(t, "restart", "-i", inv, "--yes")

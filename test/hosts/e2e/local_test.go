@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,100 +10,59 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/cli"
-	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/freeport"
-	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/pki"
 )
 
-// localUser is a user on this machine without root and SSH.
-type localUser struct {
-	bin, home string
-	dir       string   // working directory of the commands
-	env       []string // more variables for them
-}
-
-func newLocalUser(t *testing.T) *localUser {
-	t.Helper()
-	sampled(t)
-	return &localUser{bin: ensemble.Binary(t), home: t.TempDir(), dir: t.TempDir()}
-}
-
-// exits runs zkctl, which must exit with status code.
-func (d *localUser) exits(t *testing.T, code int, args ...string) fixture.Result {
-	t.Helper()
-	return d.input(t, code, "", args...)
-}
-
-// input runs zkctl with text on its standard input. It must exit with status
-// code.
-func (d *localUser) input(t *testing.T, code int, text string, args ...string) fixture.Result {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	return d.run(ctx, t, code, text, args...)
-}
-
-func (d *localUser) run(ctx context.Context, t *testing.T, code int, text string, args ...string) fixture.Result {
-	t.Helper()
-	env, began := append([]string{"HOME=" + d.home, "PATH=" + os.Getenv("PATH"), "SHELL=/bin/sh"}, d.env...), time.Now()
-	r := cli.Zkctl{Path: d.bin, Context: ctx, Dir: d.dir, Env: env, Stdin: strings.NewReader(text), Split: true}.Exits(t, code, args...)
-	return fixture.Result{Code: r.Status, Stdout: r.Out, Stderr: r.Stderr, Took: time.Since(began)}
-}
-
-// demoInventory returns inventory/local.yaml with free ports. A stall of a busy machine causes no election.
-func demoInventory(t *testing.T) string {
-	t.Helper()
-	text := testutil.ReadFile(t, "../../../inventory/local.yaml")
-	ports := freeport.Many(t, 12)
-	changed := regexp.MustCompile(`(client|quorum|election|serverPort): \d+`).ReplaceAllStringFunc(string(text), func(key string) string {
-		port := ports[0]
-		ports = ports[1:]
-		return fmt.Sprintf("%s: %d", key[:strings.Index(key, ":")], port)
-	})
-	if len(ports) != 0 {
-		t.Fatalf("inventory/local.yaml has %d ports, want 12", 12-len(ports))
-	}
-	changed = regexp.MustCompile(`  clientPortAddress.*\n`).ReplaceAllString(changed, "${0}  fastFailover: false\n")
-	return testutil.TempFile(t, "local.yaml", changed)
-}
-
 // TestLocalDemo runs the demo from the README.
-func TestLocalDemo(t *testing.T) {
-	d := newLocalUser(t)
-	inv := demoInventory(t)
-	d.uninstallAtEnd(t, "-i", inv)
-	r := d.exits(t, 0, "install", "-i", inv, "--yes")
+func TestLocalDemo(t *testing.T) { demoLife(t, demoDesk(t)) }
+
+// TestSecureOnly runs the demo with TLS ports only.
+func TestSecureOnly(t *testing.T) {
+	d, dir := demoDesk(t), t.TempDir()
+	ca := pki.NewAuthority(t, "ca")
+	pki.Write(t, dir, "ca.pem", ca.CertPEM())
+	pki.Write(t, dir, "server.pem", ca.Issue(t, pki.Request{Name: "server", Hosts: []string{"127.0.0.1"}}).StorePEM(t))
+	operator := ca.Issue(t, pki.Request{Name: "operator", Hosts: []string{"127.0.0.1"}})
+	pki.Write(t, dir, "operator.crt", operator.CertPEM())
+	pki.Write(t, dir, "operator.key", operator.KeyPEM(t))
+	keys := fmt.Sprintf("tls: {ca: %[1]s/ca.pem, cert: %[1]s/operator.crt, key: %[1]s/operator.key}\nconfig:\n  ssl.keyStore.location: %[1]s/server.pem\n  ssl.trustStore.location: %[1]s/ca.pem\n", dir)
+	d.text = regexp.MustCompile(`config:\n  clientPortAddress.*\n`).ReplaceAllLiteralString(d.text, keys)
+	d.edit("{client: ", "{secureOnly: true, secureClient: ")
+	demoLife(t, d)
+}
+
+// demoLife installs an ensemble, runs the commands of an operator against it, and removes it.
+func demoLife(t *testing.T, d *desk) {
+	r := d.run(0, "install --yes")
 	t.Logf("the demo took %v", r.Took.Round(time.Millisecond))
-	table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]
-	if strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 {
-		t.Errorf("it does not end with the status of three servers:\n%s", table)
-	}
+	endsWithTable(t, r.Stdout)
 	before := listing(t, d.home)
-	r = d.exits(t, 0, "install", "-i", inv, "--yes")
+	r = d.run(0, "install --yes")
 	says(t, r.Stdout, "nothing to do")
 	t.Logf("the second run took %v", r.Took.Round(time.Millisecond))
 	if after := listing(t, d.home); after != before {
 		t.Errorf("the second run changed files; before:\n%s\nafter:\n%s", before, after)
 	}
-	d.exits(t, 0, "status", "-i", inv)
-	d.exits(t, 0, "leader", "-i", inv)
+	says(t, d.run(0, "status").Stdout, "leader", "follower")
+	d.run(0, "leader")
+	says(t, d.run(0, "4lw srvr").Stdout, "Mode: leader")
+	d.run(0, "purge --dry-run")
 
-	d.exits(t, 0, "restart", "-i", inv, "--yes")
-	d.exits(t, 0, "stop", "-i", inv, "--yes")
-	d.exits(t, 4, "status", "-i", inv)
-	d.exits(t, 0, "start", "-i", inv)
+	d.run(0, "restart --yes")
+	d.run(0, "stop --yes")
+	d.run(4, "status")
+	d.run(0, "start")
 
-	d.exits(t, 0, "uninstall", "-i", inv, "--yes")
-	d.exits(t, 4, "status", "-i", inv)
+	d.run(0, "uninstall --yes")
+	d.run(4, "status")
 	left := listing(t, d.home)
 	says(t, left, "zk1/zkdata/myid", "zk3/zkdata/version-2/currentEpoch")
 	saysNot(t, left, "zoo.cfg", "bin/zkctl")
 
-	d.exits(t, 0, "install", "-i", inv, "--yes")
-	r = d.exits(t, 1, "uninstall", "-i", inv, "--delete-data")
+	d.run(0, "install --yes")
+	r = d.run(1, "uninstall --delete-data")
 	says(t, r.Stderr, "nothing was changed", "--yes")
-	d.exits(t, 0, "uninstall", "-i", inv, "--delete-data", "--yes")
+	d.run(0, "uninstall --delete-data --yes")
 	if left := listing(t, d.home); left != "" {
 		t.Errorf("left: %s", left)
 	}
@@ -132,7 +90,7 @@ func listing(t *testing.T, home string) string {
 // TestInventoryFaults checks that all faults of an inventory are reported at
 // once, each with its position, before zkctl connects to any host.
 func TestInventoryFaults(t *testing.T) {
-	d := newLocalUser(t)
+	d := newUser(t)
 	for _, c := range []struct {
 		name, text string
 		want       []string
@@ -156,9 +114,11 @@ func TestInventoryFaults(t *testing.T) {
 		{"environment", "hosts: [{address: \"${NO_SUCH_VARIABLE}\"}]\n", []string{"hosts.yaml:1:", "NO_SUCH_VARIABLE is not set"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			d := *d
+			d.t = t
 			testutil.WriteFile(t, filepath.Join(d.dir, "hosts.yaml"), c.text, 0o600)
 			for _, args := range [][]string{{"inventory", "check"}, {"plan"}, {"install", "--yes"}, {"status"}, {"uninstall", "--yes"}} {
-				r := d.exits(t, 1, append(args, "-i", "hosts.yaml")...)
+				r := d.exits(1, append(args, "-i", "hosts.yaml")...)
 				says(t, r.Stderr, c.want...)
 				if r.Stdout != "" {
 					t.Errorf("%v: on standard output:\n%s", args, r.Stdout)
@@ -170,7 +130,7 @@ func TestInventoryFaults(t *testing.T) {
 
 // TestInventorySources reads inventories from all supported sources.
 func TestInventorySources(t *testing.T) {
-	d := newLocalUser(t)
+	d := newUser(t)
 	hosts := func(n int) string {
 		text := "hosts:\n"
 		for i := 1; i <= n; i++ {
@@ -179,20 +139,22 @@ func TestInventorySources(t *testing.T) {
 		return text
 	}
 	for n, warns := range map[int]bool{1: false, 2: true, 3: false, 4: true, 5: false, 6: true} {
-		r := d.input(t, 0, hosts(n), "inventory", "check", "-i", "-")
+		d.stdin = hosts(n)
+		r := d.exits(0, "inventory", "check", "-i", "-")
 		says(t, r.Stdout, fmt.Sprintf("zk%d", n))
 		if got := strings.Contains(r.Stderr, fmt.Sprintf("survive the failure of %d", (n-1)/2)); got != warns {
 			t.Errorf("%d participants: warned %v\n%s", n, got, r.Stderr)
 		}
 	}
 	over := testutil.WriteFile(t, filepath.Join(d.dir, "over.yaml"), "ports: {client: 12181}\n", 0o600)
-	says(t, d.input(t, 0, hosts(3), "inventory", "check", "-i", "-", "-i", over).Stdout, "12181")
+	d.stdin = hosts(3)
+	says(t, d.exits(0, "inventory", "check", "-i", "-", "-i", over).Stdout, "12181")
 
-	first := testutil.WriteFile(t, filepath.Join(d.dir, "first.yaml"), d.exits(t, 0, "init").Stdout, 0o600)
-	d.exits(t, 0, "inventory", "check", "-i", first)
-	says(t, d.exits(t, 0, "inventory", "schema").Stdout, `"$schema"`, "dataLogDir")
-	says(t, d.exits(t, 1, "install", "-i", "nowhere.yaml").Stderr, "nowhere.yaml")
-	d.exits(t, 2, "install")
-	d.exits(t, 2, "install", "-i", first, "--no-such-flag")
-	d.exits(t, 1, "plan", "-i", first, "--only", "nobody")
+	first := testutil.WriteFile(t, filepath.Join(d.dir, "first.yaml"), d.exits(0, "init").Stdout, 0o600)
+	d.exits(0, "inventory", "check", "-i", first)
+	says(t, d.exits(0, "inventory", "schema").Stdout, `"$schema"`, "dataLogDir")
+	says(t, d.exits(1, "install", "-i", "nowhere.yaml").Stderr, "nowhere.yaml")
+	d.exits(2, "install")
+	d.exits(2, "install", "-i", first, "--no-such-flag")
+	d.exits(1, "plan", "-i", first, "--only", "nobody")
 }

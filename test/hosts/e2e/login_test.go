@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -20,9 +19,7 @@ func (w *world) userWithoutKey(t *testing.T) *world {
 	t.Helper()
 	s := *w
 	s.Home = t.TempDir()
-	known := testutil.ReadFile(t, w.KnownHosts())
-	must(t, os.Mkdir(filepath.Join(s.Home, ".ssh"), 0o700))
-	must(t, os.WriteFile(s.knownHosts(), known, 0o600))
+	testutil.WriteFile(t, s.knownHosts(), readText(t, w.KnownHosts()), 0o600)
 	return &s
 }
 
@@ -34,21 +31,15 @@ func (w *world) knownHosts() string { return filepath.Join(w.Home, ".ssh/known_h
 func (w *world) serverOwners(t *testing.T, login string) {
 	t.Helper()
 	for _, h := range w.Servers {
-		if got := execIn(t, h, `stat -c %U /proc/$(cat $1)`, pidFile); got != "zookeeper" {
-			t.Errorf("%s: the server runs as %q", h.Name, got)
-		}
-		if got := execIn(t, h, `find /etc /usr/local /var/lib/zkctl /var/log/zkctl /tmp /var/tmp -user "$1"; ls -A "/home/$1" | grep -i zkctl; :`, login); got != "" {
-			t.Errorf("%s: these belong to %s: %s", h.Name, login, got)
-		}
+		wantIn(t, h, "zookeeper", `stat -c %U /proc/$(cat $1)`, pidFile)
+		wantIn(t, h, "", `find /etc /usr/local /var/lib/zkctl /var/log/zkctl /tmp /var/tmp -user "$1"; ls -A "/home/$1" | grep -i zkctl; :`, login)
 	}
 }
 
 // sudoLogin installs as a user whose sudo does not ask for a password.
 func sudoLogin(t *testing.T, w *world) {
 	w.bare(t)
-	inv := w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoUser})
-	w.OK(t, "install", "-i", inv, "--yes")
-	w.Healthy(t, inv)
+	inv := w.installedWith(t, inventorySpec{ssh: "user: " + testbed.SudoUser})
 	w.serverOwners(t, testbed.SudoUser)
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.OK(t, "purge", "-i", inv, "--dry-run")
@@ -79,21 +70,17 @@ func sudoPassword(t *testing.T, w *world) {
 	inv := w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
 	s := w.terminal(t, "install", "-i", inv, "--same-password")
 	s.expect(t, testbed.SudoPasswordUser)
-	s.expect(t, ": ")
-	s.send(t, "wrong-pass")
+	s.answer(t, ": ", "wrong-pass")
 	s.expect(t, "try again")
-	s.expect(t, ": ")
-	s.send(t, testbed.SudoPasswordPassword)
-	s.expect(t, "[y/N]")
-	s.send(t, "y")
+	s.answer(t, ": ", testbed.SudoPasswordPassword)
+	s.answer(t, "[y/N]", "y")
 	text := s.end(t, 0, testbed.SudoPasswordPassword, "wrong-pass")
 	says(t, text, "leader", "follower")
 	w.Healthy(t, inv)
 	w.serverOwners(t, testbed.SudoPasswordUser)
 	w.runLog(t, "install")
 	s = w.terminal(t, "install", "-i", inv, "--same-password")
-	s.expect(t, testbed.SudoPasswordUser)
-	s.send(t, testbed.SudoPasswordPassword)
+	s.answer(t, testbed.SudoPasswordUser, testbed.SudoPasswordPassword)
 	says(t, s.end(t, 0, testbed.SudoPasswordPassword), "nothing to do")
 }
 
@@ -104,8 +91,7 @@ func passwordLogin(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
 	inv := s.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
 	term := s.terminal(t, "install", "-i", inv, "--yes", "--same-password")
-	term.expect(t, "password of "+testbed.SudoPasswordUser)
-	term.send(t, testbed.SudoPasswordPassword)
+	term.answer(t, "password of "+testbed.SudoPasswordUser, testbed.SudoPasswordPassword)
 	text := term.end(t, 0, testbed.SudoPasswordPassword)
 	if n := strings.Count(text, "password of"); n != 1 {
 		t.Errorf("it asked %d times:\n%s", n, text)
@@ -131,34 +117,25 @@ func agentLogin(t *testing.T, w *world) {
 	inv := s.inventory(t, inventorySpec{})
 	socket := filepath.Join(t.TempDir(), "agent")
 	agent := exec.CommandContext(t.Context(), "ssh-agent", "-D", "-a", socket)
-	out, err := agent.StdoutPipe()
-	must(t, err)
-	must(t, agent.Start())
+	_, out := testutil.StartPiped(t, agent)
 	t.Cleanup(func() { _ = agent.Process.Kill(); _ = agent.Wait() })
-	_, err = bufio.NewReader(out).ReadString('\n')
+	_, err := bufio.NewReader(out).ReadString('\n')
 	must(t, err)
 	add := exec.CommandContext(t.Context(), "ssh-add", w.KeyFile())
 	add.Env = append(os.Environ(), "SSH_AUTH_SOCK="+socket)
 	testutil.Run(t, add)
 	s.Exits(t, 1, "plan", "-i", inv) // without the agent
-	cmd := s.Command(t, fixture.Line("plan", "-i", inv))
-	cmd.Env = append(cmd.Env, "SSH_AUTH_SOCK="+socket)
-	if r := cmd.Start(t).Wait(t); r.Code != 0 {
-		t.Errorf("exit status %d\n%s", r.Code, r.All())
-	}
+	s.withEnv("SSH_AUTH_SOCK="+socket).OK(t, "plan", "-i", inv)
 }
 
 // passphraseLogin has a key with a passphrase, and zkctl asks for it once.
 func passphraseLogin(t *testing.T, w *world) {
 	s := w.userWithoutKey(t)
-	key := filepath.Join(s.Home, "locked")
-	text := testutil.ReadFile(t, w.KeyFile())
-	must(t, os.WriteFile(key, text, 0o600))
+	key := testutil.WriteFile(t, filepath.Join(s.Home, "locked"), readText(t, w.KeyFile()), 0o600)
 	testutil.Run(t, exec.Command("ssh-keygen", "-p", "-P", "", "-N", "open sesame", "-f", key))
 	inv := s.inventory(t, inventorySpec{ssh: "user: root, identityFiles: [" + key + "]"})
 	term := s.terminal(t, "plan", "-i", inv)
-	term.expect(t, "passphrase of "+key)
-	term.send(t, "open sesame")
+	term.answer(t, "passphrase of "+key, "open sesame")
 	says(t, term.end(t, 0, "sesame"), "h1", "h2", "h3")
 	if n := strings.Count(term.String(), "passphrase of"); n != 1 {
 		t.Errorf("it asked %d times", n)
@@ -176,10 +153,7 @@ func throughBastion(t *testing.T, w *world) {
 
 	inv := w.inventory(t, inventorySpec{ssh: fmt.Sprintf("user: %s, bastions: [ops@%s]", testbed.SudoUser, w.Servers[0].Addr)})
 	r := w.OK(t, "install", "-i", inv, "--yes")
-	table := r.Stdout[strings.LastIndex(r.Stdout, "HOST"):]
-	if strings.Count(table, "serving") != 3 {
-		t.Errorf("through the bastion the servers' state is not seen:\n%s", table)
-	}
+	endsWithTable(t, r.Stdout)
 	t.Logf("installing through a bastion took %v", r.Took.Round(time.Millisecond))
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.viaSSHConfig(t)
@@ -236,9 +210,6 @@ func hostKeys(t *testing.T, w *world) {
 	}
 	s.OK(t, "plan", "-i", inv) // strict checking again, now with known keys
 	// ssh accepts the file that zkctl wrote.
-	ssh := w.Controller().Command(t.Context(), "ssh", "-F", "/dev/null", "-i", w.KeyFile(), "-o", "UserKnownHostsFile="+s.knownHosts(),
-		"-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "root@"+w.Servers[2].Addr.String(), "true")
-	if out, err := ssh.CombinedOutput(); err != nil {
-		t.Errorf("ssh does not accept the known_hosts that zkctl wrote: %v\n%s", err, out)
-	}
+	testutil.Run(t, w.Controller().Command(t.Context(), "ssh", "-F", "/dev/null", "-i", w.KeyFile(), "-o", "UserKnownHostsFile="+s.knownHosts(),
+		"-o", "StrictHostKeyChecking=yes", "-o", "BatchMode=yes", "root@"+w.Servers[2].Addr.String(), "true"))
 }

@@ -44,47 +44,43 @@ func TestMaintenance(t *testing.T) {
 	}
 }
 
-// tally counts the boots and the runs of patch from now on. The function returns them for each host, as "boots/runs".
-func (w *world) tally(t *testing.T) func() string {
+// resetTally counts the boots and the runs of patch from now on.
+func (w *world) resetTally(t *testing.T) {
 	t.Helper()
 	harness.ExecAll(t, w.Servers, `printf '#!/bin/sh\necho >>/root/boots\n' >/etc/rc.local; chmod +x /etc/rc.local; : >/root/boots; : >/root/patches; rm -rf /var/lib/zkctl-host/roll-*`)
-	return func() string {
-		return strings.Join(lists.Map(w.Servers, func(h *testbed.Host) string {
-			return execIn(t, h, `echo $(wc -l </root/boots)/$(wc -l </root/patches)`)
-		}), " ")
-	}
 }
 
-func wantTally(t *testing.T, tally func() string, want string) {
+// wantTally waits until the "boots/runs" of all hosts match a pattern.
+func (w *world) wantTally(t *testing.T, want string) {
 	t.Helper()
 	eventually(t, "boots/runs of "+want, func() error {
-		if got := tally(); got != want {
+		if got := strings.Join(w.onEach(t, `echo $(wc -l </root/boots)/$(wc -l </root/patches)`), " "); !regexp.MustCompile("^" + want + "$").MatchString(got) {
 			return fmt.Errorf("they are %s", got)
 		}
 		return nil
 	})
 }
 
-// leading returns an installation whose last host leads, so the order of a roll is that of the inventory.
+// leading returns an installation whose last host leads, so the order of a roll is that of the inventory. The tally begins.
 func (w *world) leading(t *testing.T) string {
 	t.Helper()
 	inv := w.installed(t)
 	w.OK(t, "leader", "move", "h3", "-i", inv, "--yes")
+	w.resetTally(t)
 	return inv
 }
 
-// until starts zkctl, and calls then with its process when it has printed a line that matches. It returns all that zkctl printed.
-func (w *world) until(t *testing.T, line string, then func(pid int), args ...string) (out string, code int) {
+// until starts zkctl, and returns when it has printed a line that matches.
+func (w *world) until(t *testing.T, line string, args ...string) *fixture.Cmd {
 	t.Helper()
 	cmd := w.Command(t, fixture.Line(args...)).Start(t)
 	cmd.Until(t, line, func() bool { return regexp.MustCompile(line).MatchString(cmd.Text()) })
-	then(cmd.Process.Pid)
-	r := cmd.Wait(t)
-	return cmd.Text(), r.Code
+	return cmd
 }
 
 func patchAndReboot(t *testing.T, w *world) {
-	inv, tally := w.installed(t), w.tally(t)
+	inv := w.installed(t)
+	w.resetTally(t)
 	w.OK(t, "leader", "move", "h2", "-i", inv, "--yes")
 	args := []string{"restart", "-i", inv, "--run", `while [ "$(hostname)" = h3 ] && [ ! -e /run/go-on ]; do sleep 0.2; done; ` + patch, "--reboot", "--yes"}
 	var planned struct{ Plan struct{ Order []string } }
@@ -93,16 +89,13 @@ func patchAndReboot(t *testing.T, w *world) {
 		t.Errorf("the order is %q", planned.Plan.Order)
 	}
 	wr := w.StartWriter(t)
-	out, code := w.until(t, `h3: \$ while`, func(int) { // h1 has rebooted
-		defer execIn(t, w.Servers[2], "touch /run/go-on")
-		execIn(t, w.Servers[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
-		says(t, w.Exits(t, 1, "stop", "-i", inv, "--yes").All(), "another zkctl is working")
-	}, args...)
-	if code != 0 {
-		t.Fatalf("exit status %d\n%s", code, out)
-	}
-	says(t, out, "in this order: h1, h3, h2", "h1: | patched h1", "h2: | patched h2", "HEALTHY")
-	wantTally(t, tally, "1/1 1/1 1/1")
+	cmd := w.until(t, `h3: \$ while`, args...)                         // h1 has rebooted
+	undo(t, w.Servers[2:], "touch /run/go-on; sleep 1; rm /run/go-on") // a failure must not leave the command waiting
+	execIn(t, w.Servers[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
+	says(t, w.Exits(t, 1, "stop", "-i", inv, "--yes").All(), "another zkctl is working")
+	execIn(t, w.Servers[2], "touch /run/go-on")
+	says(t, ends(t, cmd, 0), "in this order: h1, h3, h2", "h1: | patched h1", "h2: | patched h2", "HEALTHY")
+	w.wantTally(t, "1/1 1/1 1/1")
 	wr.Progress(t)
 	w.verify(t, wr, inv)
 	harness.ExecAll(t, w.Servers, `! ls -d /var/lib/zkctl-host/roll-* && ! ls /etc/zkctl/.zkctl.lock && ! ls /run/zkctl-*.lock`)
@@ -110,7 +103,7 @@ func patchAndReboot(t *testing.T, w *world) {
 }
 
 func failedCommand(t *testing.T, w *world) {
-	inv, tally := w.leading(t), w.tally(t)
+	inv := w.leading(t)
 	args := []string{"restart", "-i", inv, "--yes", "--run", `[ ! -e /root/broken ] || { printf 'E: broken \033[2Jpackages\n' >&2; exit 100; }; ` + patch}
 	execIn(t, w.Servers[1], "touch /root/broken")
 	last := serverRun(t, w.Servers[2])
@@ -122,7 +115,7 @@ func failedCommand(t *testing.T, w *world) {
 	}
 	execIn(t, w.Servers[1], "rm /root/broken")
 	says(t, w.OK(t, args...).All(), "has finished h1")
-	wantTally(t, tally, "0/1 0/1 0/1")
+	w.wantTally(t, "0/1 0/1 0/1")
 
 	says(t, w.OK(t, "status", "-i", inv, "--may-stop", "h1").Stdout, "h1 may go down now")
 	w.OK(t, "stop", "-i", inv, "--only", "h2", "--yes")
@@ -135,7 +128,7 @@ func failedCommand(t *testing.T, w *world) {
 	}
 	w.Exits(t, 1, append(args, "--only", "h1")...)
 	says(t, w.OK(t, args...).All(), "in this order: h2, ") // a finished roll leaves nothing to skip
-	wantTally(t, tally, "0/2 0/2 0/2")
+	w.wantTally(t, "0/2 0/2 0/2")
 }
 
 func interruptedMaintenance(t *testing.T, w *world) {
@@ -143,22 +136,19 @@ func interruptedMaintenance(t *testing.T, w *world) {
 	for round := range 4 {
 		signal := []syscall.Signal{syscall.SIGKILL, syscall.SIGINT}[round/2]
 		steps := [][]string{{`h1: serves`, `h2: run the command\n`, `h3: stop server`}, {`h1: start server`, `h2: reboot\n`, `h3: \| begun`}}[round%2]
-		inv, tally := w.leading(t), w.tally(t)
+		inv := w.leading(t)
 		wr := w.StartWriter(t)
 		args := []string{"restart", "-i", inv, "--run", slow, "--reboot", "--yes"}
 		for _, step := range steps {
-			eventually(t, "all hosts", func() error { // else the run goes on without one, or refuses
-				if r := w.Zkctl(t, append(args, "--dry-run")...); r.Code != 0 || strings.Contains(r.All(), "FAILED") {
-					return fmt.Errorf("%s", r.All())
-				}
-				return nil
-			})
-			if _, code := w.until(t, step, func(pid int) { must(t, syscall.Kill(pid, signal)) }, args...); code == 0 {
+			// Without all hosts, the run goes on without one, or refuses.
+			w.await(t, "all hosts", func(r fixture.Result) bool { return r.Code == 0 && !strings.Contains(r.All(), "FAILED") }, append(args, "--dry-run")...)
+			cmd := w.until(t, step, args...)
+			if must(t, cmd.Process.Signal(signal)); cmd.Wait(t).Code == 0 {
 				t.Fatalf("the run ended well after %v at %q", signal, step)
 			}
 		}
 		w.OK(t, args...)
-		wantTally(t, tally, "1/1 1/1 1/1")
+		w.wantTally(t, "1/1 1/1 1/1")
 		w.verify(t, wr, inv)
 	}
 }
@@ -167,54 +157,53 @@ func interruptedMaintenance(t *testing.T, w *world) {
 func commandLeftRunning(t *testing.T, w *world) {
 	inv, h := w.leading(t), w.Servers[0]
 	args := []string{"restart", "-i", inv, "--yes", "--only", "h1", "--run", "echo begun; until rm /run/go-on 2>/dev/null; do sleep 0.2; done; echo ended"}
-	out, _ := w.until(t, `\| begun`, func(pid int) { must(t, syscall.Kill(pid, syscall.SIGINT)) }, args...)
-	says(t, out, "the command goes on there", "kill -- -")
+	cmd := w.until(t, `\| begun`, args...)
+	must(t, cmd.Process.Signal(syscall.SIGINT))
+	says(t, cmd.Wait(t).All(), "the command goes on there", "kill -- -")
 	for _, other := range [][]string{{"start"}, {"install"}, {"restart", "--run", "true"}} {
 		says(t, w.Exits(t, 1, append(other, "-i", inv, "--yes")...).All(), "the command of an interrupted roll still runs on h1")
 	}
 	execIn(t, h, "systemctl start zkctl-h1 || /etc/init.d/zkctl-h1 start")
 	w.Healthy(t, inv)
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h2", "--reboot").All(), "still runs on h1")
-	out, code := w.until(t, `\| begun`, func(int) { execIn(t, h, "touch /run/go-on") }, args...)
-	if says(t, out, "wait for the command that still runs", "| ended"); code != 0 {
-		t.Errorf("exit status %d", code)
-	}
+	cmd = w.until(t, `\| begun`, args...)
+	execIn(t, h, "touch /run/go-on")
+	says(t, ends(t, cmd, 0), "wait for the command that still runs", "| ended")
 }
 
 // The usual way to reboot only if that is needed.
 func commandReboots(t *testing.T, w *world) {
-	inv, tally := w.leading(t), w.tally(t)
+	inv := w.leading(t)
 	if w.flavour == testbed.Plain {
 		t.Skip("its init has no runlevel")
 	}
 	wr := w.StartWriter(t)
 	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || systemctl --no-block reboot; }`)
-	wantTally(t, tally, "1/1 0/1 1/1")
+	w.wantTally(t, "1/1 0/1 1/1")
 	w.verify(t, wr, inv)
 }
 
 func commandCutsConnection(t *testing.T, w *world) {
-	inv, tally := w.leading(t), w.tally(t)
+	inv := w.leading(t)
 	out := w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `sleep 1; pkill -f '^sshd: roo[t]'; seq 30000; read x || `+patch).All()
 	if says(t, out, "| 1\n", "| 30000\n", "patched h1"); strings.Count(out, "h1: | ") != 30001 {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
-	wantTally(t, tally, "0/1 0/0 0/0")
+	w.wantTally(t, "0/1 0/0 0/0")
 }
 
 // A rule that was never loaded closes the quorum port. That shows only when the last server that can lead is to stop.
 func firewallAfterReboot(t *testing.T, w *world) {
 	need.Program(t, "nft", "nftables")
-	inv, tally := w.leading(t), w.tally(t)
+	inv := w.leading(t)
 	harness.ExecAll(t, w.Servers, `echo "nft 'table inet test { chain in { type filter hook input priority 0; tcp dport 2888 drop; }; }'" >>/etc/rc.local`)
 	undo(t, w.Servers, "rm /etc/rc.local; nft flush ruleset")
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--reboot").All(), "restart h3: refused", "could not form a quorum", "2888 of h1")
-	wantTally(t, tally, "1/0 1/0 0/0")
+	w.wantTally(t, "1/0 1/0 0/0")
 }
 
 func diskAfterReboot(t *testing.T, w *world) {
 	inv, h := w.leading(t), w.Servers[0]
-	w.tally(t)
 	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	const dir = "/var/lib/zkctl/zkdatalog"
 	execIn(t, h, `cp -a $1 /root/disk && mount -t tmpfs disk $1 && cp -a /root/disk/. $1`, dir)
@@ -226,29 +215,25 @@ func diskAfterReboot(t *testing.T, w *world) {
 }
 
 func hostDoesNotReturn(t *testing.T, w *world) {
-	inv, tally, h := w.leading(t), w.tally(t), w.Servers[1]
+	inv, h := w.leading(t), w.Servers[1]
 	args := []string{"restart", "-i", inv, "--yes", "--run", `sleep 2; ` + patch, "--reboot"}
-	out, code := w.until(t, `h2: run the command\n`, func(int) { must(t, h.Kill(t.Context())) }, append(args, "--reboot-timeout", "25s")...)
-	if says(t, out, "has not returned within 25s", "remaining hosts were not touched"); code != 1 {
-		t.Errorf("exit status %d", code)
-	}
+	cmd := w.until(t, `h2: run the command\n`, append(args, "--reboot-timeout", "25s")...)
+	must(t, h.Kill(t.Context()))
+	says(t, ends(t, cmd, 1), "has not returned within 25s", "remaining hosts were not touched")
 	says(t, w.Exits(t, 1, args...).All(), "restart h3: refused")
 	must(t, h.Boot(t.Context()))
 	w.OK(t, append(args, "--break-lock")...)
-	if got := tally(); !regexp.MustCompile(`^1/1 [12]/[0-2] 1/1$`).MatchString(got) { // the power cut may have lost what h2 wrote last
-		t.Errorf("boots/runs are %s", got)
-	}
+	w.wantTally(t, "1/1 [12]/[0-2] 1/1") // the power cut may have lost what h2 wrote last
 }
 
 func ownMachine(t *testing.T, w *world) {
-	inv, tally, h := w.leading(t), w.tally(t), w.Servers[0]
+	inv, h := w.leading(t), w.Servers[0]
 	for _, file := range []string{"id_ed25519", "known_hosts"} {
-		_, err := h.ExecInput(t.Context(), strings.NewReader(string(testutil.ReadFile(t, w.Home+"/.ssh/"+file))), "sh", "-c", "umask 077; cat >/root/.ssh/"+file)
-		must(t, err)
+		harness.CopyIn(t, h, w.Home+"/.ssh/"+file, "/root/.ssh/"+file, "600")
 	}
 	says(t, execIn(t, h, `echo "$1" >/root/hosts.yaml; HOME=/root `+hostBinary+` restart -i /root/hosts.yaml --reboot --yes 2>&1; echo "status $?"`, string(testutil.ReadFile(t, inv))),
 		"reboot h1: zkctl runs on this machine", "status 1")
-	wantTally(t, tally, "0/0 0/0 0/0")
+	w.wantTally(t, "0/0 0/0 0/0")
 }
 
 func sharedMachine(t *testing.T, w *world) {
@@ -260,21 +245,21 @@ func sharedMachine(t *testing.T, w *world) {
 	h1, h2 := w.Servers[0], w.Servers[1]
 	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{}.text(w.Servers)+second("a", h1)+second("b", h2))
 	w.OK(t, "install", "-i", five, "--yes")
-	tally, wr := w.tally(t), w.StartWriter(t)
+	w.resetTally(t)
+	wr := w.StartWriter(t)
 	args := []string{"restart", "-i", five, "--yes", "--run", patch, "--reboot"}
 	says(t, w.Exits(t, 1, append(args, "--only", "h1")...).All(), "the same machine has a", "--only a")
 	w.OK(t, "stop", "-i", five, "--only", "h3", "--yes")
 	says(t, w.Exits(t, 1, append(args, "--only", "h1,a")...).All(), "only 2 of 5 voters would be left")
 	says(t, w.Exits(t, 3, "status", "-i", five, "--may-stop", "a").Stdout, "h1 and a must not go down now")
 	w.OK(t, args...)
-	wantTally(t, tally, "1/1 1/1 1/1")
+	w.wantTally(t, "1/1 1/1 1/1")
 	w.verify(t, wr, five)
 }
 
 func TestMaintenanceOfApache(t *testing.T) {
-	t.Parallel()
 	jar := need.File(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
-	w := boot(t, testbed.Systemd).scene(t)
+	w := boot(t, testbed.Systemd, 3)
 	for i, h := range w.Servers {
 		execIn(t, h, `mkdir -p /opt/zk/data; cd /opt/zk; echo $2 >data/myid
 printf '%s\n' tickTime=2000 initLimit=10 syncLimit=5 dataDir=/opt/zk/data clientPort=2181 admin.enableServer=false '4lw.commands.whitelist=*' >zoo.cfg
@@ -282,13 +267,12 @@ for i in 1 2 3; do echo server.$i=10.77.0.1$i:2888:3888; done >>zoo.cfg
 printf '[Service]\nExecStart=/usr/bin/java -Xmx128m -XX:TieredStopAtLevel=1 -cp %s org.apache.zookeeper.server.quorum.QuorumPeerMain /opt/zk/zoo.cfg\n[Install]\nWantedBy=multi-user.target\n' "$1" >/etc/systemd/system/zk.service
 systemctl start zk; [ $2 = 2 ] || systemctl enable zk`, jar, fmt.Sprint(i+1))
 	}
-	eventually(t, "Apache ZooKeeper to serve", func() error {
-		return w.succeeds(t, "status", "--servers", "10.77.0.11,10.77.0.12,10.77.0.13")
-	})
+	w.awaitExit(t, 0, "status", "--servers", "10.77.0.11,10.77.0.12,10.77.0.13")
 	inv := testutil.TempFile(t, "hosts.yaml", w.OK(t, "adopt", "root@"+w.Servers[0].Addr.String()).Stdout)
-	tally, wr := w.tally(t), w.StartWriter(t)
+	w.resetTally(t)
+	wr := w.StartWriter(t)
 	w.OK(t, "restart", "-i", inv, "--yes", "--run", `! pgrep java && `+patch, "--reboot")
-	wantTally(t, tally, "1/1 1/1 1/1")
+	w.wantTally(t, "1/1 1/1 1/1")
 	w.verify(t, wr, inv)
 	harness.ExecAll(t, w.Servers, "[ ! -e /var/lib/zkctl-host ]")
 }
@@ -298,7 +282,8 @@ func TestPausesDuringMaintenance(t *testing.T) {
 	sample.Long(t)
 	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
 		t.Run(string(flavour), func(t *testing.T) {
-			w := boot(t, flavour).scene(t)
+			sampled(t)
+			w := newWorld(t, flavour, 3).scene(t)
 			inv := w.installedWith(t, inventorySpec{fastFailover: true})
 			for _, role := range []string{"a follower", "the leader"} {
 				h := w.Leader(t, inv)

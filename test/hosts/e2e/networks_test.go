@@ -98,11 +98,8 @@ func firewallAfterCheck(t *testing.T, w *world) {
 // The firewalls admit only what the ensemble has needed so far.
 func firewallAndChanges(t *testing.T, w *world) {
 	filter(t, w.Servers[:2], "ip saddr { 10.77.0.11, 10.77.0.12 } tcp dport { 2888, 3888 } accept; tcp dport 2800-3999 reject with tcp reset")
-	two := func(extra string) string {
-		return testutil.TempFile(t, "hosts.yaml", inventorySpec{extra: extra}.text(w.Servers[:2]))
-	}
-	w.OK(t, "install", "-i", two(""), "--yes")
-	says(t, w.Exits(t, 1, "plan", "-i", two("ports: {election: 3889}")).All(), "port 3889 of h1 (10.77.0.11) is not reachable from h2")
+	w.installedWith(t, inventorySpec{hosts: w.Servers[:2]})
+	says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{hosts: w.Servers[:2], extra: "ports: {election: 3889}"})).All(), "port 3889 of h1 (10.77.0.11) is not reachable from h2")
 	says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All(), "ports 2888 and 3888 of h2 (10.77.0.12) are not reachable from h3")
 }
 

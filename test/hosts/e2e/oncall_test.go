@@ -1,15 +1,15 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
-	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/testutil/gozk"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -22,10 +22,7 @@ func statusWords(t *testing.T, w *world) {
 		says(t, r.Stdout, h.Name, h.Addr.String())
 	}
 	says(t, r.Stdout, "leader", "follower")
-	var servers []string
-	for _, h := range w.Servers {
-		servers = append(servers, h.Addr.String()+":2181")
-	}
+	servers := hostclient.Addresses(w.Servers)
 	w.OK(t, "status", "--servers", strings.Join(servers, ","))
 
 	says(t, w.OK(t, "leader", "-i", inv).Stdout, leader.Name, leader.Addr.String()+":2181")
@@ -38,7 +35,7 @@ func statusWords(t *testing.T, w *world) {
 	}
 	says(t, w.OK(t, "4lw", "-i", inv, "mntr").Stdout, "zk_server_state\tleader", "zk_synced_followers\t2")
 	w.checkWatches(t, inv)
-	w.checkDegraded(t, inv, servers)
+	w.checkDegraded(t, inv)
 }
 
 // checkWatches lists a watch. The default whitelist hides it, so zkctl asks the AdminServers over SSH.
@@ -52,7 +49,7 @@ func (w *world) checkWatches(t *testing.T, inv string) {
 }
 
 // checkDegraded disconnects servers and checks the output of status and leader.
-func (w *world) checkDegraded(t *testing.T, inv string, servers []string) {
+func (w *world) checkDegraded(t *testing.T, inv string) {
 	t.Helper()
 	follower := w.Others(w.Leader(t, inv))[0]
 	must(t, follower.Unplug(t.Context()))
@@ -60,12 +57,7 @@ func (w *world) checkDegraded(t *testing.T, inv string, servers []string) {
 	says(t, r.Stdout, follower.Name, "unreachable")
 	w.degraded(t, "leader", inv)
 	must(t, w.Others(follower)[1].Unplug(t.Context()))
-	eventually(t, "a minority to say so", func() error {
-		if r := w.Zkctl(t, "status", "-i", inv, "--timeout", "1s"); r.Code != 4 {
-			return fmt.Errorf("exit status %d:\n%s", r.Code, r.All())
-		}
-		return nil
-	})
+	w.awaitExit(t, 4, "status", "-i", inv, "--timeout", "1s")
 	w.Exits(t, 4, "leader", "-i", inv, "--timeout", "1s")
 	w.Exits(t, 1, "4lw", "--timeout", "1s", "-i", inv, "ruok")
 	must(t, w.Heal(t.Context()))
@@ -83,14 +75,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 2d, schedule: "03:30"}`})
 	w.OK(t, "install", "-i", history, "--yes")
 	w.Healthy(t, inv)
-	conn, _ := w.Connect(t, w.Servers)
-	write := func(path string) {
-		gozk.Create(t, conn, path, "", 0)
-	}
-	for n := 0; snapshots(t, w.Servers[0]) <= 5; n++ {
-		write(fmt.Sprintf("/p%06d", n))
-	}
-	conn.Close()
+	w.makeSnapshots(t, w.Servers[:1], 5)
 
 	h := w.Servers[0]
 	w.runSchedule(t, h)
@@ -99,18 +84,15 @@ func purgeAndSchedule(t *testing.T, w *world) {
 		t.Errorf("%d snapshots are left in spite of keepFor", n)
 	}
 	w.OK(t, "install", "-i", inv, "--yes")
-	before := fingerprint(t, h)
+	one := *w
+	one.Servers = w.Servers[:1]
+	untouched := one.untouched(t)
 	r := w.OK(t, "purge", "-i", inv, "--dry-run")
 	says(t, r.All(), "h1", "h2", "h3", "would purge", "iB ") // the size has a unit
 	says(t, execIn(t, h, hostBinary+" purge --config /etc/zkctl/zoo.cfg --dry-run"), "/version-2/snapshot.", "bytes")
-	sameHosts(t, "purge --dry-run", before, fingerprint(t, h))
+	untouched("purge --dry-run")
 	w.runSchedule(t, h)
-	eventually(t, "the scheduled purge", func() error {
-		if n := snapshots(t, h); n != 3 {
-			return fmt.Errorf("%d snapshots", n)
-		}
-		return nil
-	})
+	awaitIn(t, h, `[ $(ls `+dataDir+`/version-2/snapshot.* | wc -l) = 3 ]`)
 	w.OK(t, "purge", "-i", inv, "--keep", "3")
 	for _, h := range w.Servers {
 		if n := snapshots(t, h); n != 3 {
@@ -181,10 +163,7 @@ func (w *world) survivesPurge(t *testing.T, inv string) {
 	h := w.Others(w.Leader(t, inv))[0]
 	w.OK(t, "restart", "-i", inv, "--only", h.Name, "--yes")
 	w.Healthy(t, inv)
-	conn, _ := w.Connect(t, []*testbed.Host{h})
-	if ok, _, err := conn.Exists("/p000000"); err != nil || !ok {
-		t.Errorf("the first znode: %v, %v", ok, err)
-	}
+	w.OK(t, "znode", "stat", "/p000000", "--servers", h.Addr.String())
 }
 
 // loginProfile logs in to a host and uses zkctl there.
@@ -192,12 +171,9 @@ func loginProfile(t *testing.T, w *world) {
 	w.installed(t)
 	h := w.Servers[1]
 	for _, words := range []string{"zkctl version", "zkctl server status", "zkctl status --servers 127.0.0.1", "ls $ZOOCFGDIR/$ZOOCFG"} {
-		cmd := w.SSH(t.Context(), testbed.SudoUser, h, "bash", "-lc", "'"+words+"'")
-		out, err := cmd.CombinedOutput()
-		w.Log.Printf("%s at a login: %v\n%s", words, err, out)
-		var exit *exec.ExitError
-		if err != nil && !(strings.Contains(words, "zkctl status") && errors.As(err, &exit) && exit.ExitCode() == 3) {
-			t.Errorf("%s at a login: %v\n%s", words, err, out)
+		r := w.Sh(t, shellquote.Words("ssh", "-F", w.SSHConfig(), testbed.SudoUser+"@"+h.Name, "bash -lc '"+words+"'"))
+		if r.Code != 0 && (r.Code != 3 || !strings.HasPrefix(words, "zkctl status")) {
+			t.Errorf("%s at a login: exit status %d\n%s", words, r.Code, r.All())
 		}
 	}
 }
@@ -207,11 +183,17 @@ func logFiles(t *testing.T, w *world) {
 	w.installed(t)
 	for _, h := range w.Servers {
 		says(t, execIn(t, h, `cat /var/log/zkctl/zookeeper.log`), "level=INFO")
-		if got := execIn(t, h, `stat -c %U /var/log/zkctl/zookeeper.log`); got != "zookeeper" {
-			t.Errorf("%s: the log belongs to %q", h.Name, got)
-		}
-		if _, err := h.Exec(t.Context(), "test", "-e", dataDir+"/zkctl.log"); err == nil {
-			t.Errorf("%s: a second log lies among the data", h.Name)
-		}
+		wantIn(t, h, "zookeeper", `stat -c %U /var/log/zkctl/zookeeper.log`)
+		execIn(t, h, "test ! -e "+dataDir+"/zkctl.log")
+	}
+}
+
+// makeSnapshots writes until each of some servers has more than n snapshots.
+func (w *world) makeSnapshots(t *testing.T, hosts []*testbed.Host, n int) {
+	t.Helper()
+	conn, _ := w.Connect(t, w.Servers)
+	defer conn.Close()
+	for i := 0; slices.ContainsFunc(hosts, func(h *testbed.Host) bool { return snapshots(t, h) <= n }); i++ {
+		gozk.Create(t, conn, fmt.Sprintf("/p%06d", i), "", 0)
 	}
 }

@@ -2,12 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/testbed"
+	"github.com/zkctl/zkctl/test/harness"
 )
 
 // ownName installs by name on hosts that are set up like Debian's installer
@@ -16,22 +14,19 @@ import (
 // must allow access to them.
 func ownName(t *testing.T, w *world) {
 	w.bare(t)
-	text := inventorySpec{config: []string{"java.security.auth.login.config: /home/ops/jaas.conf", "audit.enable: true", "auditlog.file: /srv/audit/zk.log"}}.text(w.Servers)
+	spec := inventorySpec{config: []string{"java.security.auth.login.config: /home/ops/jaas.conf", "audit.enable: true", "auditlog.file: /srv/audit/zk.log"}}
 	for _, h := range w.Servers {
-		text = strings.Replace(text, fmt.Sprintf("address: %s}", h.Addr), fmt.Sprintf("address: %s, ssh: {address: %s}}", h.Name, h.Addr), 1)
+		spec.edits = append(spec.edits, fmt.Sprintf("address: %s}", h.Addr), fmt.Sprintf("address: %s, ssh: {address: %s}}", h.Name, h.Addr))
 		execIn(t, h, `cp /etc/hosts /etc/hosts.before && sed -i "s/^.* $1\$/127.0.1.1 $1/" /etc/hosts && mkdir -p /home/ops &&
 echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };' >/home/ops/jaas.conf`, h.Name)
 		defer execIn(t, h, `cat /etc/hosts.before >/etc/hosts; rm -rf /etc/hosts.before /home/ops /srv/audit`)
 	}
-	inv := testutil.TempFile(t, "hosts.yaml", text)
+	inv := w.inventory(t, spec)
 
 	r := w.OK(t, "install", "-i", inv, "--yes", "--diff")
 	says(t, r.Stdout, "h1 resolves to 127.0.1.1 on this host", "+quorumListenOnAllIPs=true", "HEALTHY")
 	t.Logf("installing on three bare hosts took %v", r.Took.Round(time.Millisecond))
-	w.each(t, func(h *testbed.Host) error {
-		_, err := h.Exec(t.Context(), "grep", "operation=serverStart.*result=success", "/srv/audit/zk.log")
-		return err
-	})
+	harness.ExecAll(t, w.Servers, "grep 'operation=serverStart.*result=success' /srv/audit/zk.log")
 	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
 	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }

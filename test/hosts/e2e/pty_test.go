@@ -58,9 +58,10 @@ func (s *terminal) expect(t *testing.T, word string) {
 	})
 }
 
-// send types a line.
-func (s *terminal) send(t *testing.T, line string) {
+// answer waits for a prompt, and types a line.
+func (s *terminal) answer(t *testing.T, prompt, line string) {
 	t.Helper()
+	s.expect(t, prompt)
 	_, err := s.master.WriteString(line + "\n")
 	must(t, err)
 }
@@ -73,14 +74,7 @@ func (s *terminal) end(t *testing.T, code int, secrets ...string) string {
 	case <-s.ended:
 	case <-time.After(fixture.Patience): // Wait reports it
 	}
-	got, text := s.cmd.Wait(t).Code, s.String()
-	if got != code {
-		t.Fatalf("exit status %d, want %d\n%s", got, code, text)
-	}
-	for _, secret := range secrets {
-		if strings.Contains(text, secret) {
-			t.Errorf("the password shows:\n%s", text)
-		}
-	}
+	text := ends(t, s.cmd, code)
+	saysNot(t, text, secrets...)
 	return text
 }

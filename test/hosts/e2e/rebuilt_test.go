@@ -1,13 +1,13 @@
 package e2e
 
 import (
-	"bufio"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
@@ -18,8 +18,8 @@ import (
 // kazoo client that runs all the time gets a new session.
 func restoreOnRebuiltHosts(t *testing.T, w *world) {
 	hosts, dir := w.Servers[:3], t.TempDir()
-	text := inventorySpec{}.text(hosts)
-	inv := w.installText(t, text)
+	spec := inventorySpec{hosts: hosts}
+	inv := w.installedWith(t, spec)
 	next := w.kazoo(t, hosts)
 	last := max(next("zxid"), w.lockToken(t, hosts))
 	w.OK(t, "backup", "-i", inv, "--to", dir) // with the session of the client
@@ -28,7 +28,7 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 		w.OK(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
 		w.bare(t)
-		r := w.OK(t, "restore", "-i", w.installText(t, text), "--yes", files[0])
+		r := w.OK(t, "restore", "-i", w.installedWith(t, spec), "--yes", files[0])
 		first, _, _ := strings.Cut(r.Stdout, "\n")
 		token := w.lockToken(t, hosts)
 		if token <= last {
@@ -65,32 +65,20 @@ func (w *world) lockToken(t *testing.T, hosts []*testbed.Host) int64 {
 // kazoo starts testdata/kazoo_writer.py. next waits for a line with a prefix, and returns the number after it, if any.
 func (w *world) kazoo(t *testing.T, hosts []*testbed.Host) (next func(prefix string) int64) {
 	t.Helper()
-	python := need.Python(t, "kazoo", "python3-kazoo")
-	cmd := w.Controller().Command(t.Context(), python, "testdata/kazoo_writer.py", strings.Join(hostclient.Addresses(hosts), ","))
-	in, out := testutil.StartPiped(t, cmd)
-	t.Cleanup(func() {
-		_ = in.Close()
-		_ = cmd.Wait() // the end of the test kills it
-	})
-	lines := make(chan string, 1000)
-	go func() {
-		for s := bufio.NewScanner(out); s.Scan(); {
-			w.Log.Printf("kazoo: %s", s.Text())
-			lines <- s.Text()
-		}
-	}()
+	script, err := filepath.Abs("testdata/kazoo_writer.py")
+	must(t, err)
+	cmd := w.Command(t, "exec "+shellquote.Words(need.Python(t, "kazoo", "python3-kazoo"), script, strings.Join(hostclient.Addresses(hosts), ",")))
+	_, err = cmd.StdinPipe() // the client runs while it is open, and the end of the test kills it
+	must(t, err)
+	cmd.Start(t)
+	read := 0
 	return func(prefix string) int64 {
 		t.Helper()
-		for deadline := time.After(patience); ; {
-			select {
-			case line := <-lines:
-				if rest, ok := strings.CutPrefix(line, prefix); ok {
-					n, _ := strconv.ParseInt(strings.TrimSpace(rest), 10, 64)
-					return n
-				}
-			case <-deadline:
-				t.Fatalf("kazoo did not print %q", prefix)
-			}
-		}
+		line := regexp.MustCompile(`(?m)^` + prefix + ` *(\d*).*\n`)
+		cmd.Until(t, prefix, func() bool { return line.MatchString(cmd.Text()[read:]) })
+		text := cmd.Text()[read:]
+		read += line.FindStringIndex(text)[1]
+		n, _ := strconv.ParseInt(line.FindStringSubmatch(text)[1], 10, 64) // a state has no number
+		return n
 	}
 }

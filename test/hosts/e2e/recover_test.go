@@ -3,14 +3,11 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -23,19 +20,6 @@ func TestLostHosts(t *testing.T) {
 		{name: "two of five", run: recoverTwoOfFive},
 		{name: "observer", run: recoverFromObserver},
 	})
-}
-
-// installText installs an inventory and returns its path.
-func (w *world) installText(t *testing.T, text string) string {
-	t.Helper()
-	inv := testutil.TempFile(t, "hosts.yaml", text)
-	w.OK(t, "install", "-i", inv, "--yes")
-	return inv
-}
-
-func readText(t *testing.T, file string) string {
-	t.Helper()
-	return string(testutil.ReadFile(t, file))
 }
 
 // lose cuts the power of hosts. The function that it returns boots them again with their servers.
@@ -66,25 +50,24 @@ func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
 // recoverOneOfThree: the survivor serves alone. The other two return, and stop serving. New hosts make it an ensemble again.
 func recoverOneOfThree(t *testing.T, w *world) {
 	h := w.Servers
-	inv := w.installText(t, inventorySpec{}.text(h[:3]))
+	inv := w.installedWith(t, inventorySpec{hosts: h[:3]})
 	k := w.keep(t, h[:1])
 	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "there is nothing to recover")
 	w.OK(t, "stop", "-i", inv, "--yes")
 	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "a quorum has its data", "zkctl start")
 	w.OK(t, "start", "-i", inv)
 	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
-	w.later(t)
+	w.create(t, h[1:3], "/later")
 	before := w.lockToken(t, h[1:3])
 	back := w.lose(t, h[1], h[2])
 
 	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "zkctl recover -i")
 	says(t, w.Exits(t, 1, "remove", "h2", "-i", inv, "--yes").All(), "zkctl recover")
 	term := w.terminal(t, "recover", "-i", inv)
-	term.expect(t, "type the ensemble's name (e2e)")
-	term.send(t, "e2e")
+	term.answer(t, "type the ensemble's name (e2e)", "e2e")
 	says(t, term.end(t, 0), "h2  GIVEN UP", "h3  GIVEN UP", "last write", "tells them to stop serving", "To grow it again")
 	saysNot(t, readText(t, inv), "h2", "h3")
-	k.check(t, inv, h[:1])
+	w.verify(t, k, inv, h[:1]...)
 	if after := w.lockToken(t, h[:1]); after <= before {
 		t.Errorf("lock token %#x after %#x", after, before)
 	}
@@ -93,34 +76,22 @@ func recoverOneOfThree(t *testing.T, w *world) {
 	w.areGivenUp(t, h[1:3])
 	must(t, os.WriteFile(inv, []byte(inventorySpec{}.text([]*testbed.Host{h[0], h[3], h[4]})), 0o600))
 	w.OK(t, "install", "-i", inv, "--yes")
-	k.check(t, inv, []*testbed.Host{h[0], h[3], h[4]})
+	w.verify(t, k, inv, h[0], h[3], h[4])
 }
 
 func (w *world) areGivenUp(t *testing.T, hosts []*testbed.Host) {
 	t.Helper()
 	for _, h := range hosts {
-		eventually(t, h.Name+" knows that it is given up", func() error {
-			if out := w.Zkctl(t, "status", "--servers", h.Addr.String()).All(); !strings.Contains(out, "given-up") {
-				return errors.New(out)
-			}
-			return nil
-		})
+		w.awaitText(t, "given-up", "status", "--servers", h.Addr.String())
 	}
-}
-
-func (w *world) createOn(t *testing.T, hosts []*testbed.Host, path string) {
-	t.Helper()
-	conn, _ := w.Connect(t, hosts)
-	defer conn.Close()
-	new(kept).create(t, conn, path)
 }
 
 // recoverTwoOfFive: with reconfigEnabled, the second survivor has more in its log than the first one. The recovery is killed
 // after each step. The lost hosts return, and serve until they are told.
 func recoverTwoOfFive(t *testing.T, w *world) {
 	h := w.Servers
-	inv := w.installText(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}}.text(h))
-	w.createOn(t, h[:1], "/first")
+	inv := w.installedWith(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}})
+	w.create(t, h[:1], "/first")
 	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	k := w.keep(t, h[1:2])
 	back := w.lose(t, h[2:]...)
@@ -135,26 +106,25 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 	}
 	for _, step := range []string{"start a new history", "reserve the ids", "start server h2"} {
 		term := w.terminal(t, "recover", "-i", inv, "--break-lock")
-		term.expect(t, "type the ensemble's name")
-		term.send(t, "e2e")
+		term.answer(t, "type the ensemble's name", "e2e")
 		term.expect(t, step)
 		must(t, term.cmd.Process.Kill())
 		term.end(t, -1)
 	}
 	w.OK(t, "recover", "-i", inv, "--yes", "--break-lock")
-	k.check(t, inv, h[:2])
+	w.verify(t, k, inv, h[:2]...)
 
 	for _, survivor := range h[:2] { // so the lost hosts get no notice yet
 		must(t, survivor.Unplug(t.Context()))
 	}
 	back()
-	w.createOn(t, h[2:], "/among-themselves")
+	w.create(t, h[2:], "/among-themselves")
 	for _, survivor := range h[:2] {
 		must(t, survivor.Plug(t.Context()))
 	}
 	w.areGivenUp(t, h[2:])
 	w.OK(t, "restart", "-i", inv, "--yes") // an election
-	k.check(t, inv, h[:2])
+	w.verify(t, k, inv, h[:2]...)
 	w.hasNot(t, h[:2], "/among-themselves")
 	says(t, w.OK(t, "plan", "-i", inv).Stdout, "nothing to do")
 }
@@ -163,8 +133,8 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 // only copy.
 func recoverFromObserver(t *testing.T, w *world) {
 	h := w.Servers
-	text := strings.Replace(inventorySpec{}.text(h[:4]), "name: h4,", "name: h4, role: observer,", 1)
-	inv := w.installText(t, text)
+	inv := w.installedWith(t, inventorySpec{hosts: h[:4], edits: []string{"name: h4,", "name: h4, role: observer,"}})
+	text := readText(t, inv)
 	k := w.keep(t, h[3:4])
 	w.OK(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
 	w.lose(t, h[0])
@@ -172,7 +142,7 @@ func recoverFromObserver(t *testing.T, w *world) {
 	execIn(t, h[2], "rm -rf /etc/zkctl /var/lib/zkctl* /etc/init.d/zkctl-* "+hostBinary)
 
 	says(t, w.OK(t, "recover", "-i", inv, "--yes").Stdout, "h4  SOURCE", "becomes a voter", "h2  copies    has no data")
-	k.check(t, inv, h[1:4])
+	w.verify(t, k, inv, h[1:4]...)
 	saysNot(t, readText(t, inv), "h1", "observer")
 
 	// As if the run had ended before it changed the inventory.

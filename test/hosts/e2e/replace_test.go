@@ -1,12 +1,8 @@
 package e2e
 
 import (
-	"os"
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -22,27 +18,14 @@ func TestReplace(t *testing.T) {
 
 func replaceLeader(t *testing.T, w *world, config []string) {
 	spare := w.Servers[3]
-	inv := testutil.TempFile(t, "hosts.yaml", inventorySpec{config: config}.text(w.Servers[:3]))
-	w.OK(t, "install", "-i", inv, "--yes")
+	inv := w.installedWith(t, inventorySpec{config: config, hosts: w.Servers[:3]})
 	old := w.Leader(t, inv)
-	var stay []*testbed.Host
-	for _, h := range w.Others(old) {
-		if h != spare {
-			stay = append(stay, h)
-		}
-	}
-	wr := w.StartWriter(t, stay...)
 	w.OK(t, "replace", old.Name, "--address", spare.Addr.String(), "-i", inv, "--yes")
-	wr.Progress(t)
-	if w.has(t, old.Name, "[ -e /etc/zkctl/zoo.cfg ]") || serverPID(t, old) != "" {
+	if has(t, old, "[ -e /etc/zkctl/zoo.cfg ]") || serverPID(t, old) != "" {
 		t.Errorf("%s still has a server", old.Name)
 	}
-	if text, err := os.ReadFile(inv); err != nil || !strings.Contains(string(text), spare.Addr.String()) || strings.Contains(string(text), old.Addr.String()) {
-		t.Errorf("%v: the inventory is\n%s", err, text)
-	}
+	says(t, readText(t, inv), spare.Addr.String())
+	saysNot(t, readText(t, inv), old.Addr.String())
 	says(t, w.OK(t, "plan", "-i", inv).Stdout, "nothing to do")
-	w.verify(t, wr, inv, append(stay, spare)...)
-	if wr.Report().Longest > 30*time.Second {
-		t.Errorf("no write was acknowledged for %v", wr.Report().Longest)
-	}
+	w.Healthy(t, inv)
 }

@@ -1,9 +1,7 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -16,39 +14,38 @@ import (
 func TestSecondOperator(t *testing.T) {
 	for clientAuth, lacks := range map[string][]string{"want": {"hosts-tls"}, "need": {"hosts-tls/ca.key", "hosts-tls/operator.pem"}} {
 		t.Run(clientAuth, func(t *testing.T) {
-			t.Parallel()
 			keys := "  ssl.clientAuth: " + clientAuth + "\ntls: {managed: true}\nports: {secureOnly: true}\n" +
 				"auth: {required: true, superUser: admin, servers: {password: {file: servers}}, users: [{name: admin, password: {file: admin}}], acls: [{path: /app, acl: ['sasl:admin:cdrwa']}]}"
 			d := newDesk(t, 3)
 			forget := func(names ...string) {
 				for _, name := range names {
-					must(t, os.RemoveAll(filepath.Join(filepath.Dir(d.file), name)))
+					must(t, os.RemoveAll(d.beside(name)))
 				}
 			}
 			d.write(keys, "")
 			writePasswords(t, d.file, "1", "admin", "servers")
 			d.run(0, "install --yes")
 			forget(append(lacks, "admin", "servers")...)
-			says(t, d.run(0, "status"), "HEALTHY", "asked on their hosts")
-			says(t, d.try("doctor", "-i", d.file), "the client port of zk3 is not reachable from here")
+			says(t, d.run(0, "status").All(), "HEALTHY", "asked on their hosts")
+			says(t, d.try("doctor"), "the client port of zk3 is not reachable from here")
 			d.run(0, "restart --yes")
 
 			d.server("stop", 3)
 			must(t, os.RemoveAll(d.path(3, "")))
-			d.await("status", "DEGRADED")
+			d.await("status", "DEGRADED", 1)
 			const add = "tls rotate --authority --only zk1,zk2"
-			says(t, d.run(1, "replace zk3 --yes"), add)
+			says(t, d.run(1, "replace zk3 --yes").All(), add)
 			d.write(keys, "3")
 			d.run(0, add+" --yes")
 			d.write(keys, "")
-			says(t, d.run(0, "replace zk3 --yes"), "the new authority signs", "3 of 3 servers serve")
+			says(t, d.run(0, "replace zk3 --yes").All(), "the new authority signs", "3 of 3 servers serve")
 
 			forget("hosts-tls")
 			d.run(0, "remove zk3 --yes")
 			d.server("stop", 2)
 			d.ports = d.ports[:2]
 			d.write(keys, "2")
-			d.await("status", "NOT SERVING")
+			d.await("status", "NOT SERVING", 1)
 			d.run(0, "recover --yes")
 			d.run(0, "status")
 		})
@@ -57,13 +54,10 @@ func TestSecondOperator(t *testing.T) {
 
 // Such an operator also gives the place of a dead host to a new machine.
 func TestSecondOperatorReplacesMachine(t *testing.T) {
-	t.Parallel()
-	w := bootHosts(t, testbed.Plain, 4).scene(t)
-	hosts, own, copied := w.Servers, filepath.Join(t.TempDir(), "hosts.yaml"), filepath.Join(t.TempDir(), "hosts.yaml")
-	spec := inventorySpec{ssh: "user: root, connectTimeout: 5s", extra: "tls: {managed: true}\n" + deskLogins}
-	for _, file := range []string{own, copied} {
-		must(t, os.WriteFile(file, []byte(spec.text(hosts[:3])), 0o600))
-	}
+	w := boot(t, testbed.Plain, 4)
+	hosts := w.Servers
+	spec := inventorySpec{hosts: hosts[:3], ssh: "user: root, connectTimeout: 5s", extra: "tls: {managed: true}\n" + deskLogins}
+	own, copied := w.inventory(t, spec), w.inventory(t, spec)
 	writePasswords(t, own, "1", "admin", "app")
 	w.OK(t, "install", "-i", own, "--yes")
 	w.OK(t, "znode", "create", "/a", "kept", "-i", own)
@@ -80,20 +74,16 @@ func TestSecondOperatorReplacesMachine(t *testing.T) {
 }
 
 func TestKeytabIsTriedBeforeRestarts(t *testing.T) {
-	t.Parallel()
 	const principal = "zookeeper/127.0.0.1"
 	d, k := newDesk(t, 3), kdc.Start(t, kdc.Options{})
-	use := func(keytab string) {
-		d.write(fmt.Sprintf("auth: {servers: {kerberos: true}, kerberos: {principal: 'zookeeper/{address}@ZK.TEST', keytab: %s, config: %s}}", keytab, k.Config), "")
-	}
 	outdated := k.Keytab(principal)
 	current := k.NewKeys(principal)
-	use(current)
+	d.withKeytab(k, current)
 	d.run(0, "install --yes")
-	use(outdated)
-	says(t, d.run(1, "install --yes"), "might not form again", "wrong keytab")
+	d.withKeytab(k, outdated)
+	says(t, d.run(1, "install --yes").All(), "might not form again", "wrong keytab")
 	d.run(0, "status")
-	use(current)
+	d.withKeytab(k, current)
 	d.run(0, "install --yes --revert")
 
 	must(t, os.Remove(current)) // a repair keeps the keytabs of the hosts
@@ -103,16 +93,12 @@ func TestKeytabIsTriedBeforeRestarts(t *testing.T) {
 }
 
 func TestDoctorFindsRemovedPasswords(t *testing.T) {
-	t.Parallel()
-	d := newDesk(t, 1)
-	d.write(deskLogins, "")
-	writePasswords(t, d.file, "2", "admin", "app")
-	d.run(0, "install --yes")
+	d := installedDesk(t, 1, deskLogins)
 	d.run(0, "znode create /open x world:anyone:cdrwa")
-	for path, version := range map[string]string{"/open/former": "1", "/present": "2"} {
+	for path, version := range map[string]string{"/open/former": "0", "/present": "1"} {
 		d.run(0, "znode create "+path+" x sasl:app:cdrwa,digest:"+auth.Digest("", "app:"+passwordOf("app", version))+":cdrwa")
 	}
-	found := d.run(3, "doctor --security")
+	found := d.run(3, "doctor --security").All()
 	says(t, found, "a removed password of app still opens /open/former")
 	saysNot(t, found, "/present")
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -22,38 +23,35 @@ func TestSickHosts(t *testing.T) {
 		{"hung without systemd", testbed.Plain, "has not answered", (*testbed.Host).FreezeDisk},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := bootHosts(t, c.flavour, 5).scene(t)
+			w := boot(t, c.flavour, 5)
 			h := w.Servers
-			inv := w.installText(t, inventorySpec{}.text(h[:4]))
+			inv := w.installedWith(t, inventorySpec{hosts: h[:4]})
 			k := w.keep(t, h[:4])
-			t.Cleanup(func() { w.each(t, (*testbed.Host).ThawDisk) })
+			t.Cleanup(func() { harness.Each(t, w.Servers, (*testbed.Host).ThawDisk) })
 			// A process that waits for its disk cannot end. It must do so once the disk answers.
 			stopped := func(sick *testbed.Host) {
 				t.Helper()
 				must(t, sick.ThawDisk())
-				eventually(t, "the end of the server", func() error {
-					_, err := sick.Exec(t.Context(), "sh", "-c", "! pgrep -af 'start-[f]oreground'")
-					return err
-				})
+				awaitIn(t, sick, "! pgrep -af 'start-[f]oreground'")
 			}
 
 			must(t, c.infect(h[3]))
 			says(t, w.Exits(t, 1, "replace", "h4", "-i", inv, "--yes").All(), c.says, "--address")
 			says(t, w.OK(t, "remove", "h4", "-i", inv, "--yes").All(), c.says, "h4 stays installed")
 			stopped(h[3])
-			k.check(t, inv, h[:3])
+			w.verify(t, k, inv, h[:3]...)
 
 			must(t, c.infect(h[0]))
 			says(t, w.OK(t, "replace", "h1", "--address", h[4].Addr.String(), "-i", inv, "--yes").All(), c.says, "h1 stays installed")
 			stopped(h[0])
-			k.check(t, inv, []*testbed.Host{h[4], h[1], h[2]})
+			w.verify(t, k, inv, h[4], h[1], h[2])
 
 			must(t, c.infect(h[1]))
 			if r := w.Zkctl(t, "stop", "--only", "h2", "-i", inv, "--yes"); r.Code != 0 && !strings.HasPrefix(c.name, "hung") {
 				t.Errorf("zkctl stop has exit status %d:\n%s", r.Code, r.All())
 			}
 			stopped(h[1])
-			k.on(t, h[2])
+			w.Verify(t, k, h[2])
 		})
 	}
 }

@@ -2,11 +2,9 @@ package e2e
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -15,6 +13,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -26,24 +25,19 @@ func TestSpread(t *testing.T) {
 
 func preferredLeader(t *testing.T, w *world) {
 	// With a short tick, each stall of a busy machine would make the favorite wait anew.
-	text := strings.NewReplacer("name: h1,", "name: h1, leaderPriority: 10,", "name: h3,", "name: h3, leaderPriority: 0,",
-		"tickTime: 500", "tickTime: 2000", "syncLimit: 10", "syncLimit: 3").Replace(inventorySpec{}.text(w.Servers))
-	inv := testutil.TempFile(t, "hosts.yaml", text)
+	inv := w.installedWith(t, inventorySpec{edits: []string{"name: h1,", "name: h1, leaderPriority: 10,", "name: h3,", "name: h3, leaderPriority: 0,",
+		"tickTime: 500", "tickTime: 2000", "syncLimit: 10", "syncLimit: 3"}})
 	leads := func(anyOf ...string) { // each is a name and a reason
 		t.Helper()
-		eventually(t, fmt.Sprint("the leader ", anyOf), func() error {
-			var got struct {
-				Leader     string
-				Preference struct{ Reason string }
-			}
-			out := w.Zkctl(t, "status", "-i", inv, "-o", "json").Stdout
-			if err := json.Unmarshal([]byte(out), &got); err != nil || !slices.Contains(anyOf, got.Leader+" "+got.Preference.Reason) {
-				return errors.Join(err, fmt.Errorf("%+v", got))
-			}
-			return nil
-		})
+		type status struct {
+			Leader     string
+			Preference struct{ Reason string }
+		}
+		w.await(t, fmt.Sprint("the leader ", anyOf), func(r fixture.Result) bool {
+			s := testutil.JSON[status](t, []byte(r.Stdout))
+			return slices.Contains(anyOf, s.Leader+" "+s.Preference.Reason)
+		}, "status", "-i", inv, "-o", "json")
 	}
-	w.OK(t, "install", "-i", inv, "--yes")
 	earlier := *w // the release before leaderPriority can still read what the hosts have recorded
 	earlier.Program = ensemble.Released(t, "0a0c0bc3")
 	earlier.OK(t, "restart", "--dry-run", "-i", w.inventory(t, inventorySpec{}))
@@ -56,13 +50,10 @@ func preferredLeader(t *testing.T, w *world) {
 
 	// A leader that stops passes over the lowest priority. The next one keeps the role while the command runs.
 	w.OK(t, "leader", "move", "h1", "-i", inv, "--yes")
-	_, code := w.until(t, `\| waiting`, func(int) {
-		leads("h2 command-runs")
-		execIn(t, w.Servers[0], "touch /run/go-on")
-	}, "restart", "-i", inv, "--yes", "--only", "h1", "--run", "echo waiting; until [ -e /run/go-on ]; do sleep 0.2; done")
-	if code != 0 {
-		t.Errorf("exit status %d", code)
-	}
+	cmd := w.until(t, `\| waiting`, "restart", "-i", inv, "--yes", "--only", "h1", "--run", "echo waiting; until [ -e /run/go-on ]; do sleep 0.2; done")
+	leads("h2 command-runs")
+	execIn(t, w.Servers[0], "touch /run/go-on")
+	ends(t, cmd, 0)
 	leads("h2 favorite-waits", "h1 highest-priority")
 	w.OK(t, "leader", "move", "h2", "-i", inv, "--yes") // it usually leads already
 	leads("h2 moved")

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -27,12 +26,7 @@ const toOperator = "to 10.77.0.1"
 
 // undo runs a script on the hosts when the test ends.
 func undo(t *testing.T, hosts []*testbed.Host, script string) {
-	t.Cleanup(func() {
-		for _, h := range hosts {
-			_, err := h.Exec(context.WithoutCancel(t.Context()), "sh", "-c", script)
-			must(t, err)
-		}
-	})
+	t.Cleanup(func() { harness.ExecAll(t, hosts, script) })
 }
 
 // forbidForwarding keeps sshd from forwarding connections, until the test ends.
@@ -47,16 +41,13 @@ func forbidForwarding(t *testing.T, hosts []*testbed.Host) {
 // with returns a world whose commands use this inventory and these variables.
 func (w *world) with(t *testing.T, name, inventory string, env ...string) *world {
 	t.Helper()
-	s := *w
-	must(t, os.WriteFile(filepath.Join(w.Dir, name), []byte(inventory), 0o600))
-	s.Env = append(env, "ZKCTL_INVENTORY="+name, "EDITOR=true")
-	return &s
+	w.Write(t, name, inventory)
+	return w.withEnv(append(env, "ZKCTL_INVENTORY="+name, "EDITOR=true")...)
 }
 
 // The operator is behind a jump host, and only the hosts resolve the names of the servers. Clients must log in.
 func TestSSHAlone(t *testing.T) {
-	t.Parallel()
-	w := bootHosts(t, testbed.Plain, 4).scene(t)
+	w := boot(t, testbed.Plain, 4)
 	hosts, jump := w.Servers[:3], fmt.Sprintf("user: root, bastions: [root@%s]", w.Servers[3].Addr)
 	spec := inventorySpec{ssh: jump, config: []string{"reconfigEnabled: true"},
 		extra: "auth: {required: true, superUser: admin, users: [{name: admin, password: {file: admin}}]}"}
@@ -100,14 +91,10 @@ func TestSSHAlone(t *testing.T) {
 		w.types(t, dailyCommands()...)
 		w.OK(t, "restart", "--yes")
 		s := w.with(t, "sudo.yaml", strings.Replace(named, "user: root", "user: "+testbed.SudoPasswordUser, 1)).terminal(t, "doctor", "--same-password")
-		s.expect(t, testbed.SudoPasswordUser)
-		s.send(t, testbed.SudoPasswordPassword)
-		s.expect(t, "the client port of h3 is not reachable from here") // the relay also works under sudo with a password
-		s.cmd.Wait(t)                                                   // the elections of the restart may be a finding
-		eventually(t, "the relays to end", func() error {
-			_, err := hosts[0].Exec(t.Context(), "sh", "-c", `! grep -sa '/dev/tc[p]' /proc/[0-9]*/cmdline`)
-			return err
-		})
+		s.answer(t, testbed.SudoPasswordUser, testbed.SudoPasswordPassword)
+		s.expect(t, "the client port of h3 is not reachable from here")      // the relay also works under sudo with a password
+		s.cmd.Wait(t)                                                        // the elections of the restart may be a finding
+		awaitIn(t, hosts[0], `! grep -sa '/dev/tc[p]' /proc/[0-9]*/cmdline`) // the relays end
 	})
 	w.types(t, otherCommands()...)
 	must(t, hosts[1].Kill(t.Context()))
@@ -126,24 +113,20 @@ func passwordOnlyIfShutOut(t *testing.T, w *world, hosts []*testbed.Host) {
 	firewall(t, hosts[1:], toOperator)
 	s := w.terminal(t, "status")
 	for range hosts {
-		s.expect(t, "password of "+testbed.SudoPasswordUser)
-		s.send(t, testbed.SudoPasswordPassword)
+		s.answer(t, "password of "+testbed.SudoPasswordUser, testbed.SudoPasswordPassword)
 	}
 	says(t, s.end(t, 0), "asked on their hosts")
 }
 
 // The host has no zkctl at first, and its sshd does not forward.
 func TestMigrationOverSSHAlone(t *testing.T) {
-	t.Parallel()
 	jar := need.File(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
-	w := bootHosts(t, testbed.Plain, 1).scene(t)
+	w := boot(t, testbed.Plain, 1)
 	h := w.Servers[0]
 	execIn(t, h, `mkdir -p /opt/zk/data; cd /opt/zk
 printf '%s\n' tickTime=2000 dataDir=/opt/zk/data clientPort=2181 admin.enableServer=false >zoo.cfg
 setsid java -Xmx128m -XX:TieredStopAtLevel=1 -cp "$1" org.apache.zookeeper.server.quorum.QuorumPeerMain /opt/zk/zoo.cfg >zookeeper.out 2>&1 </dev/null &`, jar)
-	eventually(t, "Apache ZooKeeper to serve", func() error {
-		return w.succeeds(t, "status", "--servers", h.Addr.String())
-	})
+	w.awaitExit(t, 0, "status", "--servers", h.Addr.String())
 	firewall(t, w.Servers, toOperator)
 	forbidForwarding(t, w.Servers)
 	w.with(t, "hosts.yaml", w.OK(t, "adopt", "root@"+h.Addr.String()).Stdout).types(t, migrationCommands()...)

@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // In a pipeline nobody can type the passwords for sudo and SSH.
 func TestStoredPasswords(t *testing.T) {
 	const user, password = testbed.SudoPasswordUser, testbed.SudoPasswordPassword
-	w := bootHosts(t, testbed.Plain, 1).scene(t)
+	w := boot(t, testbed.Plain, 1)
 	with := func(keys string) string { return w.inventory(t, inventorySpec{ssh: "user: " + user + ", " + keys}) }
 	repository := t.TempDir()
 	testutil.Run(t, exec.Command("git", "init", "-q", repository))
@@ -32,9 +31,7 @@ func TestStoredPasswords(t *testing.T) {
 	w.Zkctl(t, "support-bundle", "-i", inv, "-o", bundle)
 	said += string(testutil.Output(t, exec.Command("tar", "-xzOf", bundle)))
 
-	pull := w.Command(t, fixture.Line("inventory", "pull", user+"@"+w.Servers[0].Addr.String()))
-	pull.Env = append(pull.Env, "ZKCTL_SUDO_PASSWORD="+password)
-	r = pull.Start(t).Wait(t)
+	r = w.withEnv("ZKCTL_SUDO_PASSWORD="+password).OK(t, "inventory", "pull", user+"@"+w.Servers[0].Addr.String())
 	says(t, r.Stdout, "Revision 1 ")
 	saysNot(t, r.Stdout, "sudoPassword")
 

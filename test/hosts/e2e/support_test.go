@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"context"
 	"maps"
 	"os"
 	"path/filepath"
@@ -28,14 +27,12 @@ func bundled(t *testing.T, archive string) map[string]string {
 
 // TestSupportBundle gives an ensemble every secret that it can have, and looks for each in the bundle.
 func TestSupportBundle(t *testing.T) {
-	t.Parallel()
-	w := boot(t, testbed.Systemd).scene(t)
-	inv := w.inventory(t, inventorySpec{config: []string{
+	w := boot(t, testbed.Systemd, 3)
+	inv := w.installedWith(t, inventorySpec{config: []string{
 		`DigestAuthenticationProvider.superDigest: "super:D/InIHSb7yEEbrWz8b9l71RjZJU="`, `SASLAuthenticationProvider.superPassword: secret-01`,
 		`ssl.keyStore.password: "secret-02 with spaces"`, `ssl.trustStore.password: secret-03`,
 		`ssl.quorum.keyStore.password: secret-04`, `ssl.quorum.trustStore.password: secret-05`,
 	}})
-	w.OK(t, "install", "-i", inv, "--yes")
 	h := w.Named(t, "h1")
 	execIn(t, h, `cat >/etc/zkctl/java.env <<'X'
 SERVER_JVMFLAGS="-Xmx1g -Dzookeeper.ssl.keyStore.password=\"secret-06 x\" -Dzookeeper.DigestAuthenticationProvider.superDigest=super:E/InIHSb7yEEbrWz8b9l71RjZJU="
@@ -81,17 +78,9 @@ cat /etc/zkctl/key.pem; } >>/var/log/zkctl/zookeeper.log`)
 	}
 
 	must(t, h.Unplug(t.Context()))
-	defer func() { must(t, h.Plug(context.Background())) }()
-	again := w.Zkctl(t, "support-bundle", "-i", inv, "-o", file)
-	if again.Code != 1 || !strings.Contains(again.Stderr, "file already exists") {
-		t.Errorf("exit status %d: %s", again.Code, again.Stderr)
-	}
+	says(t, w.Exits(t, 1, "support-bundle", "-i", inv, "-o", file).Stderr, "file already exists")
 	must(t, os.Remove(file))
-	part := w.Zkctl(t, "support-bundle", "-i", inv, "-o", file, "--no-logs", "--timeout", "1s")
-	if part.Code != 3 {
-		t.Errorf("exit status %d: %s", part.Code, part.Stderr)
-	}
-	says(t, part.Stdout, "missing: h1: files of the host")
+	says(t, w.Exits(t, 3, "support-bundle", "-i", inv, "-o", file, "--no-logs", "--timeout", "1s").Stdout, "missing: h1: files of the host")
 	files = bundled(t, file)
 	says(t, files["README.txt"], "h1: files of the host: ")
 	if files["hosts/h2/zoo.cfg"] == "" || files["hosts/h2/server.log"] != "" || files["hosts/h1/zoo.cfg"] != "" {

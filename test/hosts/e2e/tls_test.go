@@ -14,8 +14,7 @@ import (
 // TestManagedTLS switches TLS on while a client writes, with an interruption
 // halfway. Then it renews the certificates and their authority, and goes back.
 func TestManagedTLS(t *testing.T) {
-	t.Parallel()
-	w := boot(t, testbed.Plain).scene(t)
+	w := boot(t, testbed.Plain, 3)
 	inv := w.installed(t)
 	if !w.admitsPlain(t, w.Leader(t, inv)) {
 		t.Fatal("without TLS, the leader does not answer an observer")
@@ -23,15 +22,12 @@ func TestManagedTLS(t *testing.T) {
 	wr := w.StartWriter(t)
 
 	cmd := w.Command(t, fixture.Line("tls", "enable", "-i", inv, "--yes")).Start(t)
-	go w.when(t, func() bool { return w.has(t, "h2", "grep -q sslQuorum=true /etc/zkctl/zoo.cfg") }, func() { _ = cmd.Process.Signal(syscall.SIGINT) })
-	r := cmd.Wait(t)
-	if r.Code != 1 {
-		t.Errorf("exit status %d", r.Code)
-	}
-	says(t, r.All(), "not done", "run the command again")
+	cmd.Until(t, "the second step", func() bool { return has(t, w.Servers[1], "grep -q sslQuorum=true /etc/zkctl/zoo.cfg") })
+	must(t, cmd.Process.Signal(syscall.SIGINT))
+	says(t, ends(t, cmd, 1), "not done", "run the command again")
 	wr.Progress(t)
 	w.Exits(t, 3, "tls", "status", "-i", inv)
-	r = w.OK(t, "tls", "enable", "-i", inv, "--yes")
+	r := w.OK(t, "tls", "enable", "-i", inv, "--yes")
 	t.Logf("the rest of the switch took %v", r.Took.Round(time.Millisecond))
 	saysNot(t, w.OK(t, "tls", "status", "-i", inv).Stdout, "plain", "both")
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
@@ -40,9 +36,7 @@ func TestManagedTLS(t *testing.T) {
 	}
 	says(t, w.OK(t, "status", "-i", inv, "--tls").Stdout, ":2281", "HEALTHY")
 	for _, h := range w.Servers {
-		if modes := execIn(t, h, "cd /etc/zkctl/managed-tls && stat -c '%a %U' . server.pem"); modes != "700 zookeeper\n600 zookeeper" {
-			t.Errorf("%s: modes and owners: %s", h.Name, modes)
-		}
+		wantIn(t, h, "700 zookeeper\n600 zookeeper", "cd /etc/zkctl/managed-tls && stat -c '%a %U' . server.pem")
 	}
 
 	says(t, w.OK(t, "tls", "rotate", "-i", inv, "--due").Stdout, "nothing to do")

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -9,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/internal/testutil/gozk"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -83,7 +81,7 @@ func TestToolSets(t *testing.T) {
 		{"sudo-rs with a password", testbed.Plain, testbed.SudoPasswordUser, []toolSet{uutilsWithSudoRs}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := bootHosts(t, c.flavour, len(c.hosts)).scene(t)
+			w := boot(t, c.flavour, len(c.hosts))
 			for n, set := range c.hosts {
 				set(t, w.Servers[n])
 			}
@@ -102,8 +100,7 @@ func wholeLife(t *testing.T, w *world, user string) {
 			return w.Exits(t, code, args...).All()
 		}
 		s := w.terminal(t, args...)
-		s.expect(t, "sudo password of "+user)
-		s.send(t, testbed.SudoPasswordPassword)
+		s.answer(t, "sudo password of "+user, testbed.SudoPasswordPassword)
 		return s.end(t, code, testbed.SudoPasswordPassword)
 	}
 	ok := func(args ...string) string { t.Helper(); return ends(0, args...) }
@@ -120,13 +117,7 @@ func wholeLife(t *testing.T, w *world, user string) {
 		t.Error("the change has restarted no server")
 	}
 
-	conn, _ := w.Connect(t, w.Servers)
-	for n, h := range w.Servers {
-		for i := 0; snapshots(t, h) <= 3; i++ {
-			gozk.Create(t, conn, fmt.Sprintf("/p%d-%d", n, i), "", 0)
-		}
-	}
-	conn.Close()
+	w.makeSnapshots(t, w.Servers, 3)
 	ok("purge", "--keep", "3")
 	for _, h := range w.Servers {
 		if n := snapshots(t, h); n > 4 { // the end of the session may have caused another one
@@ -147,12 +138,11 @@ func wholeLife(t *testing.T, w *world, user string) {
 		saysNot(t, name+": "+strings.ToLower(text), "usage:", "invalid option", "unrecognized option", "unexpected argument", "syntax error")
 	}
 
-	next := testutil.WriteFile(t, filepath.Join(w.Dir, "next"), string(testutil.ReadFile(t, w.Program))+"next", 0o755)
-	ok("upgrade", "--yes", "--binary", next)
+	ok("upgrade", "--yes", "--binary", anotherBuild(t))
 	for _, h := range w.Servers {
 		says(t, execIn(t, h, `tail -c 4 "/proc/$1/exe"`, serverPID(t, h)), "next")
 	}
-	k.check(t, w.inventory(t, inventorySpec{}), w.Servers)
+	w.verify(t, k, w.inventory(t, inventorySpec{}))
 
 	ok("uninstall", "--yes", "--delete-data")
 	harness.ExecAll(t, w.Servers, `for f in /etc/zkctl /var/lib/zkctl /usr/local/bin/zkctl* /etc/*.d/zkctl* /etc/systemd/system/zkctl*; do [ ! -e "$f" ] || exit; done`)

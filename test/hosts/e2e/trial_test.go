@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -42,10 +42,13 @@ func (w *world) jobsWork(t *testing.T, dir string) {
 	execIn(t, h, `systemctl start $1-purge && systemctl start $1-backup && ls "$2"/*.tar.gz && rm /run/lock/copied`, "zkctl-"+h.Name, dir)
 }
 
+// removeBelow, with some directories after it, removes an installation that [world.bare] does not know.
+const removeBelow = "systemctl stop 'zkctl-*'; rm -rf "
+
 func jobsBelowUsr(t *testing.T, w *world) {
 	const paths, dir = "baseDir: /usr/local/zookeeper", "/usr/local/backups"
 	h, inv := w.Servers[0], w.withJobs(t, paths, dir)
-	t.Cleanup(func() { w.removeBelow(t, "/usr/local/zookeeper", dir) })
+	undo(t, w.Servers, removeBelow+"/usr/local/zookeeper "+dir)
 	w.dropIn(t, "-backup", "InaccessiblePaths="+dir)
 	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the backup of "+h.Name, "write to "+dir, "sandbox")
 	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-fails", "-backup.service failed")
@@ -58,12 +61,6 @@ func jobsBelowUsr(t *testing.T, w *world) {
 
 	execIn(t, h, `sed -i /^ReadWritePaths/d /etc/systemd/system/*-backup.service && systemctl daemon-reload`) // as release 0.4 wrote it
 	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-fails", "read-only", "zkctl install")
-}
-
-// removeBelow removes an installation that [world.bare] does not know. It works in a cleanup.
-func (w *world) removeBelow(t *testing.T, dirs ...string) {
-	t.Helper()
-	harness.Logs(w.Servers, `systemctl stop 'zkctl-*'; rm -rf "$@"`, dirs...)
 }
 
 func unitFaults(t *testing.T, w *world) {
@@ -110,7 +107,7 @@ ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /v
 		"/to-home/new/zk", "/to-tmp/zk", "/to-usr/zk", "/via-home/zk", "/usr/local/50% zk", "/home/50% zk"} {
 		t.Run(strings.ReplaceAll(top, "/", " "), func(t *testing.T) {
 			w.bare(t)
-			t.Cleanup(func() { w.removeBelow(t, top) })
+			undo(t, w.Servers, removeBelow+shellquote.Word(top))
 			paths := fmt.Sprintf("baseDir: %q", top+"/base")
 			if strings.HasPrefix(top, "/run") || strings.HasPrefix(top, "/dev") { // no program runs from there, and there is little room
 				paths = fmt.Sprintf("confDir: %q", top+"/conf")

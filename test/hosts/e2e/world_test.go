@@ -2,14 +2,16 @@ package e2e
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/server/events"
+	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -18,7 +20,6 @@ import (
 // These are the paths that zkctl uses on a host.
 const (
 	hostBinary = "/usr/local/bin/zkctl"
-	confDir    = "/etc/zkctl"
 	dataDir    = "/var/lib/zkctl/zkdata"
 	logDir     = "/var/log/zkctl"
 	pidFile    = dataDir + "/zookeeper_server.pid"
@@ -41,16 +42,12 @@ type world struct {
 	flavour testbed.Flavour
 }
 
-// boot boots the hosts of a test and removes them when the test ends.
-func boot(t *testing.T, flavour testbed.Flavour) *world {
-	t.Helper()
-	return bootHosts(t, flavour, 3)
-}
-
-func bootHosts(t *testing.T, flavour testbed.Flavour, n int) *world {
+// boot begins a case that has hosts of its own, and runs beside other cases.
+func boot(t *testing.T, flavour testbed.Flavour, hosts int) *world {
 	t.Helper()
 	sampled(t)
-	return newWorld(t, flavour, n)
+	t.Parallel()
+	return newWorld(t, flavour, hosts).scene(t)
 }
 
 func newWorld(t *testing.T, flavour testbed.Flavour, n int) *world {
@@ -61,20 +58,77 @@ func newWorld(t *testing.T, flavour testbed.Flavour, n int) *world {
 // scene returns the world for one scene.
 func (w *world) scene(t *testing.T) *world { return &world{*w.Scene(t), w.flavour} }
 
-// degraded waits until a command reports a quorum beside a silent host. The time limit is short, so a server that runs may
-// miss it too.
-func (w *world) degraded(t *testing.T, command, inv string) (r fixture.Result) {
+// await repeats zkctl until its result is as wanted.
+func (w *world) await(t *testing.T, what string, wanted func(fixture.Result) bool, args ...string) (r fixture.Result) {
 	t.Helper()
-	eventually(t, "a degraded ensemble", func() error {
-		if r = w.Zkctl(t, command, "-i", inv, "--timeout", "1s"); r.Code == 4 {
-			return errors.New(r.All())
+	eventually(t, what, func() error {
+		if r = w.Zkctl(t, args...); !wanted(r) {
+			return fmt.Errorf("exit status %d:\n%s", r.Code, r.All())
 		}
 		return nil
 	})
+	return r
+}
+
+// awaitText repeats zkctl until it prints a text.
+func (w *world) awaitText(t *testing.T, text string, args ...string) {
+	t.Helper()
+	w.await(t, text, func(r fixture.Result) bool { return strings.Contains(r.All(), text) }, args...)
+}
+
+// awaitExit repeats zkctl until it exits with a status.
+func (w *world) awaitExit(t *testing.T, code int, args ...string) {
+	t.Helper()
+	w.await(t, fmt.Sprint("the exit status ", code), func(r fixture.Result) bool { return r.Code == code }, args...)
+}
+
+// awaitIn repeats a script on a host until it succeeds.
+func awaitIn(t *testing.T, h *testbed.Host, script string) {
+	t.Helper()
+	eventually(t, h.Name+": "+script, func() error {
+		_, err := h.Exec(t.Context(), "sh", "-c", script)
+		return err
+	})
+}
+
+// wantIn checks the output of a script on a host.
+func wantIn(t *testing.T, h *testbed.Host, want, script string, args ...string) {
+	t.Helper()
+	if got := execIn(t, h, script, args...); got != want {
+		t.Errorf("%s prints %q, want %q: %s", h.Name, got, want, script)
+	}
+}
+
+// onEach returns the outputs of a script on all hosts.
+func (w *world) onEach(t *testing.T, script string, args ...string) []string {
+	t.Helper()
+	return lists.Map(w.Servers, func(h *testbed.Host) string { return execIn(t, h, script, args...) })
+}
+
+// has reports whether a script succeeds on a host.
+func has(t *testing.T, h *testbed.Host, script string) bool {
+	_, err := h.Exec(t.Context(), "sh", "-c", script)
+	return err == nil
+}
+
+// degraded waits until a command reports a quorum beside a silent host. The time limit is short, so a server that runs may
+// miss it too.
+func (w *world) degraded(t *testing.T, command, inv string) fixture.Result {
+	t.Helper()
+	r := w.await(t, "a quorum", func(r fixture.Result) bool { return r.Code != 4 }, command, "-i", inv, "--timeout", "1s")
 	if r.Code != 3 {
 		t.Fatalf("zkctl %s: exit status %d, want 3\n%s", command, r.Code, r.All())
 	}
 	return r
+}
+
+// ends waits for a command, which must exit with a status, and returns its output.
+func ends(t *testing.T, cmd *fixture.Cmd, code int) string {
+	t.Helper()
+	if r := cmd.Wait(t); r.Code != code {
+		t.Fatalf("exit status %d, want %d\n%s", r.Code, code, cmd.Text())
+	}
+	return cmd.Text()
 }
 
 // serverPID returns the process ID of a host's server, or "" if none runs.
@@ -104,11 +158,7 @@ func serverRun(t *testing.T, h *testbed.Host) string {
 // pids returns the serverRun of each host.
 func (w *world) pids(t *testing.T) string {
 	t.Helper()
-	var pids []string
-	for _, h := range w.Servers {
-		pids = append(pids, serverRun(t, h))
-	}
-	return strings.Join(pids, " ")
+	return strings.Join(lists.Map(w.Servers, func(h *testbed.Host) string { return serverRun(t, h) }), " ")
 }
 
 // wantPIDs checks that no server has restarted since pids returned before.
@@ -122,7 +172,10 @@ func (w *world) wantPIDs(t *testing.T, before string) {
 // inventory writes an inventory of the hosts and returns its path.
 func (w *world) inventory(t *testing.T, spec inventorySpec) string {
 	t.Helper()
-	return testutil.TempFile(t, "hosts.yaml", spec.text(w.Servers))
+	if spec.hosts == nil {
+		spec.hosts = w.Servers
+	}
+	return testutil.TempFile(t, "hosts.yaml", strings.NewReplacer(spec.edits...).Replace(spec.text(spec.hosts)))
 }
 
 // inventorySpec describes how an inventory differs from the default one.
@@ -130,6 +183,9 @@ type inventorySpec struct {
 	ssh    string   // keys of ssh, in one line; "user: root" if empty
 	config []string // further keys of config
 	extra  string   // YAML for the top level
+
+	hosts []*testbed.Host // nil for all
+	edits []string        // pairs of old and new text
 
 	// fastFailover is for scenes that silence a server. In the others, a stall of a busy machine must not cause an election.
 	fastFailover bool
@@ -165,12 +221,6 @@ func (w *world) bare(t *testing.T) {
 	w.Wipe(t, w.Servers...)
 }
 
-// each calls do for all hosts concurrently.
-func (w *world) each(t *testing.T, do func(*testbed.Host) error) {
-	t.Helper()
-	harness.Each(t, w.Servers, do)
-}
-
 // installed makes sure that the hosts run a healthy ensemble, and returns its
 // inventory.
 func (w *world) installed(t *testing.T) string {
@@ -187,11 +237,29 @@ func (w *world) installedWith(t *testing.T, spec inventorySpec) string {
 	return inv
 }
 
-// succeeds runs zkctl, and returns its output as an error if it fails.
-func (w *world) succeeds(t *testing.T, args ...string) error {
+// anotherBuild returns the path of a zkctl that differs only by the word "next" at its end.
+func anotherBuild(t *testing.T) string {
 	t.Helper()
-	if r := w.Zkctl(t, args...); r.Code != 0 {
-		return errors.New(r.All())
+	return testutil.WriteFile(t, filepath.Join(t.TempDir(), "zkctl"), readText(t, ensemble.Binary(t))+"next", 0o755)
+}
+
+// endsWithTable checks that an output ends with the status of a leader and two followers.
+func endsWithTable(t *testing.T, out string) {
+	t.Helper()
+	table := out[strings.LastIndex(out, "HOST"):]
+	if strings.Count(table, "serving") != 3 || strings.Count(table, "leader*") != 1 || strings.Count(table, "follower") != 2 {
+		t.Errorf("it does not end with the status of a leader and two followers:\n%s", table)
 	}
-	return nil
+}
+
+func readText(t *testing.T, file string) string {
+	t.Helper()
+	return string(testutil.ReadFile(t, file))
+}
+
+// withEnv returns a world whose commands have these variables.
+func (w *world) withEnv(env ...string) *world {
+	s := *w
+	s.Env = env
+	return &s
 }
