@@ -1,13 +1,10 @@
 package interop
 
 import (
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
 	"testing"
-
-	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
@@ -149,7 +146,7 @@ func (c reconfigCase) play(r *reconfigurer) string {
 		} else {
 			_, err = r.IncrementalReconfig([]string{c.lines(r.e, c.joining)}, []string{c.leaving}, c.version)
 		}
-		return !errors.Is(err, zk.ErrConnectionClosed) && !isCode(err, inProgress) && (!isCode(err, noQuorum) || strings.HasSuffix(c.name, noneDecides))
+		return !notReady(err) || isCode(err, noQuorum) && strings.HasSuffix(c.name, noneDecides)
 	})
 	r.write()
 	r.sync()

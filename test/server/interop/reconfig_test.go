@@ -62,36 +62,38 @@ type reconfigurer struct {
 func (r *reconfigurer) write() {
 	r.t.Helper()
 	r.n++
-	path := fmt.Sprintf("/changes/%04d", r.n)
-	tried := false
-	ensemble.Eventually(r.t, "a write", func() bool {
-		_, err := r.Create(path, []byte(fmt.Sprint(r.n)), 0, open)
-		done := err == nil || tried && errors.Is(err, zk.ErrNodeExists)
-		if !done && !errors.Is(err, zk.ErrConnectionClosed) {
-			r.t.Fatalf("create %s: %v", path, err)
-		}
-		tried = true
-		return done
-	})
+	testutil.Must(r.t, createWithRetry(r.goClient, fmt.Sprintf("/changes/%04d", r.n)))
 }
 
-// change requests that members join and leave, and repeats the request while
-// the servers are not ready for it. A leader that hands over may close its
-// connections.
+// change requests that members join and leave.
 func (r *reconfigurer) change(joining, leaving []string) {
 	r.t.Helper()
-	ensemble.Eventually(r.t, "the change to "+strings.Join(joining, ",")+" without "+strings.Join(leaving, ","), func() bool {
-		_, err := r.IncrementalReconfig(joining, leaving, -1)
-		switch {
-		case err == nil:
-			return true
-		case isCode(err, noQuorum), isCode(err, inProgress), errors.Is(err, zk.ErrConnectionClosed):
-			return false
+	r.insist(fmt.Sprint("the change to ", joining, " without ", leaving), func() (*zk.Stat, error) { return r.IncrementalReconfig(joining, leaving, -1) })
+}
+
+// replace requests a complete member list.
+func (r *reconfigurer) replace(whole []string) {
+	r.t.Helper()
+	slices.Sort(whole)
+	r.insist(fmt.Sprint("the list ", whole), func() (*zk.Stat, error) { return r.Reconfig(whole, -1) })
+}
+
+// insist repeats a request while the servers are not ready for it, and then writes.
+func (r *reconfigurer) insist(what string, request func() (*zk.Stat, error)) {
+	r.t.Helper()
+	ensemble.Eventually(r.t, what, func() bool {
+		_, err := request()
+		if err != nil && !notReady(err) {
+			r.t.Fatalf("reconfig: %v", err)
 		}
-		r.t.Fatalf("reconfig: %v", err)
-		return false
+		return err == nil
 	})
 	r.write()
+}
+
+// notReady reports whether a change may succeed later. A leader that hands over may close its connections.
+func notReady(err error) bool {
+	return isCode(err, noQuorum) || isCode(err, inProgress) || errors.Is(err, zk.ErrConnectionClosed)
 }
 
 // role waits until a server has a role.
@@ -103,35 +105,28 @@ func (r *reconfigurer) role(sid int, role string) {
 	})
 }
 
-// members waits until a server's configuration lists exactly these members.
-func (r *reconfigurer) members(sid int, want ...string) {
+// members waits until the configuration of the server at an address has exactly these lines beside its version.
+func (r *reconfigurer) members(address string, want ...string) {
 	r.t.Helper()
-	c := dial(r.t, r.e.Addr(sid))
+	c := dial(r.t, address)
+	defer c.Close()
 	slices.Sort(want)
-	var got []string
-	ensemble.Eventually(r.t, fmt.Sprintf("server %d to list %v", sid, want), func() bool {
-		c.sync()
-		text, _ := c.get("/zookeeper/config")
-		got = nil
-		for line := range strings.Lines(text) {
-			if strings.HasPrefix(line, "server.") {
-				got = append(got, strings.TrimSpace(line))
-			}
-		}
-		slices.Sort(got)
-		return slices.Equal(got, want)
+	ensemble.Eventually(r.t, fmt.Sprintf("%s to list %v", address, want), func() bool {
+		text, _, err := c.Get("/zookeeper/config")
+		return err == nil && slices.Equal(sortedLines(cutVersion(string(text))), want)
 	})
 }
 
-// whole checks that a server has all writes.
-func (r *reconfigurer) whole(sid int) {
+// whole checks that some servers have all writes.
+func (r *reconfigurer) whole(sids ...int) {
 	r.t.Helper()
-	c := dial(r.t, r.e.Addr(sid))
-	c.sync()
-	children, _, err := c.Children("/changes")
-	wantErr(r.t, "children", err, nil)
-	if len(children) != r.n {
-		r.t.Errorf("server %d has %d of %d writes", sid, len(children), r.n)
+	for _, sid := range sids {
+		c := dial(r.t, r.e.Addr(sid))
+		c.sync()
+		children, _, err := c.Children("/changes")
+		if err != nil || len(children) != r.n {
+			r.t.Errorf("server %d has %d of %d writes: %v", sid, len(children), r.n, err)
+		}
 	}
 }
 
@@ -170,18 +165,18 @@ func reconfigureAll(t *testing.T, e *ensemble.Ensemble) {
 	r.role(4, follows) // it has no vote, because no member lists it
 	r.change([]string{voter(4)}, nil)
 	r.role(4, follows)
-	r.members(home, voter(1), voter(2), voter(3), voter(4))
+	r.members(e.Addr(home), voter(1), voter(2), voter(3), voter(4))
 
 	e.Restart(5)
 	r.role(5, follows)
 	r.change([]string{observer(5)}, nil)
 	r.role(5, observes)
-	r.members(5, voter(1), voter(2), voter(3), voter(4), observer(5))
+	r.members(e.Addr(5), voter(1), voter(2), voter(3), voter(4), observer(5))
 	r.whole(5)
 
 	r.change(nil, []string{fmt.Sprint(leader)})
 	e.WaitLeader(leader)
-	r.members(4, voter(home), voter(other), voter(4), observer(5))
+	r.members(e.Addr(4), voter(home), voter(other), voter(4), observer(5))
 	e.Kill(leader)
 	r.write()
 
@@ -189,13 +184,11 @@ func reconfigureAll(t *testing.T, e *ensemble.Ensemble) {
 	r.role(5, follows)
 	r.change([]string{observer(other)}, nil)
 	r.role(other, observes)
-	r.members(home, voter(home), voter(4), voter(5), observer(other))
+	r.members(e.Addr(home), voter(home), voter(4), voter(5), observer(other))
 	e.Kill(other)
 	r.write()
 
-	for _, sid := range []int{home, 4, 5} {
-		e.Kill(sid)
-	}
+	e.KillAll()
 	for _, sid := range []int{home, 4, 5, other} {
 		e.Restart(sid)
 	}
@@ -203,7 +196,7 @@ func reconfigureAll(t *testing.T, e *ensemble.Ensemble) {
 	again.n = r.n
 	again.write()
 	for _, sid := range []int{home, 4, 5, other} {
-		again.members(sid, voter(home), voter(4), voter(5), observer(other))
+		again.members(e.Addr(sid), voter(home), voter(4), voter(5), observer(other))
 		again.whole(sid)
 	}
 	again.role(other, observes)
@@ -247,7 +240,7 @@ func TestReconfigFiles(t *testing.T) {
 	e := reconfigurable(t, ours)
 	r := newReconfigurer(t, e, 1)
 	r.change(nil, []string{"3"})
-	r.members(1, e.Member(1, "participant"), e.Member(2, "participant"))
+	r.members(e.Addr(1), e.Member(1, "participant"), e.Member(2, "participant"))
 	for _, sid := range []int{1, 2} {
 		ensemble.Eventually(t, fmt.Sprintf("the files of server %d", sid), func() bool {
 			cfg := testutil.ReadFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"))

@@ -49,15 +49,11 @@ func TestReconfigKills(t *testing.T) {
 		for _, sid := range victims {
 			e.Restart(sid)
 		}
-		for sid := 1; sid <= 4; sid++ {
-			e.WaitServing(sid)
-		}
+		e.WaitAll()
 		took, err := time.Since(killed), <-asked
 		c.Close()
 		r.write()
-		for sid := 1; sid <= 4; sid++ {
-			r.whole(sid)
-		}
+		r.whole(1, 2, 3, 4)
 		want, _ := r.get("/zookeeper/config")
 		for sid := 1; sid <= 4; sid++ {
 			ensemble.Eventually(t, fmt.Sprintf("server %d to list %s", sid, want), func() bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
@@ -40,27 +41,30 @@ type mover struct {
 	at map[int]place
 }
 
-// lists waits until every server lists all servers at their current places.
+// newMover changes places through one server. The servers 1 to n are at their initial places.
+func newMover(t *testing.T, e *ensemble.Ensemble, through, n int) *mover {
+	t.Helper()
+	m := &mover{newReconfigurer(t, e, through), map[int]place{}}
+	for sid := 1; sid <= n; sid++ {
+		m.at[sid] = home(sid)
+	}
+	return m
+}
+
+// lines returns the lines of all servers at their current places, and some more.
+func (m *mover) lines(more ...string) []string {
+	all := slices.Clone(more)
+	for _, p := range m.at {
+		all = append(all, p.line(m.e))
+	}
+	return all
+}
+
+// lists waits until every server lists these lines.
 func (m *mover) lists(more ...string) {
 	m.t.Helper()
-	var want []string
 	for _, p := range m.at {
-		want = append(want, p.line(m.e))
-	}
-	slices.Sort(want)
-	for sid, p := range m.at {
-		c := dial(m.t, p.address(m.e))
-		var got []string
-		ensemble.Eventually(m.t, fmt.Sprintf("server %d to list %v", sid, want), func() bool {
-			text, _, err := c.Get("/zookeeper/config")
-			got = nil
-			for line := range strings.Lines(cutVersion(string(text))) {
-				got = append(got, strings.TrimSpace(line))
-			}
-			slices.Sort(got)
-			return err == nil && slices.Equal(got, slices.Sorted(slices.Values(slices.Concat(want, more))))
-		})
-		c.Close()
+		m.members(p.address(m.e), m.lines(more...)...)
 	}
 }
 
@@ -100,8 +104,7 @@ func eachMixture(t *testing.T, test func(t *testing.T, e *ensemble.Ensemble, lea
 func TestReconfigMoves(t *testing.T) {
 	eachMixture(t, func(t *testing.T, e *ensemble.Ensemble, leader int) {
 		follower := leader%3 + 1
-		r := newReconfigurer(t, e, 6-leader-follower)
-		m := &mover{r, map[int]place{1: home(1), 2: home(2), 3: home(3)}}
+		m := newMover(t, e, 6-leader-follower, 3)
 		guest := dial(t, e.Addr(follower))
 		guest.create("/guest", "", zk.FlagEphemeral)
 		session := guest.SessionID()
@@ -125,9 +128,7 @@ func TestReconfigMoves(t *testing.T) {
 		p.quorum = 2889 // the leader hands over to another server
 		m.move(p)
 
-		for sid := 1; sid <= 3; sid++ {
-			e.Kill(sid)
-		}
+		e.KillAll()
 		for sid := 1; sid <= 3; sid++ {
 			e.Restart(sid)
 		}
@@ -135,9 +136,7 @@ func TestReconfigMoves(t *testing.T) {
 		m.lists()
 		m.move(home(follower))
 		m.move(home(leader))
-		for sid := 1; sid <= 3; sid++ {
-			m.whole(sid)
-		}
+		m.whole(1, 2, 3)
 	})
 }
 
@@ -153,20 +152,17 @@ func TestReconfigRoles(t *testing.T) {
 			wantErr(t, "watch", err, nil)
 			watching[sid], events[sid] = c, ch
 		}
-		r := newReconfigurer(t, e, leader%3+1)
-		m := &mover{r, map[int]place{1: home(1), 2: home(2), 3: home(3)}}
+		m := newMover(t, e, leader%3+1, 3)
 		p := home(leader)
 		p.role = "observer"
 		m.move(p)
-		r.role(leader, observes)
+		m.role(leader, observes)
 		for sid, c := range watching {
 			c.expect(events[sid], zk.EventNodeDataChanged, "/zookeeper/config")
 		}
 		m.move(home(leader))
-		r.role(leader, follows)
-		for sid := 1; sid <= 3; sid++ {
-			r.whole(sid)
-		}
+		m.role(leader, follows)
+		m.whole(1, 2, 3)
 	})
 }
 
@@ -187,59 +183,36 @@ func TestReconfigGroups(t *testing.T) {
 }
 
 func groups(t *testing.T, e *ensemble.Ensemble) {
-	r := newReconfigurer(t, e, 1)
-	m := &mover{r, map[int]place{1: home(1), 2: home(2), 3: home(3)}}
+	m := newMover(t, e, 1, 3)
 	m.lists("group.1=1:2:3", "weight.1=1", "weight.2=1", "weight.3=2")
 	for _, sid := range []int{4, 5} {
 		e.Restart(sid)
-		r.role(sid, follows)
+		m.role(sid, follows)
 		m.at[sid] = home(sid)
 	}
-	whole := []string{"group.1=2:1", "group.2=3:4", "group.3=5", "weight.4=3"}
-	for _, p := range m.at {
-		whole = append(whole, p.line(e))
-	}
-	m.replace(whole)
+	m.replace(m.lines("group.1=2:1", "group.2=3:4", "group.3=5", "weight.4=3"))
 	text := []string{"group.1=1:2", "group.2=3:4", "group.3=5", "weight.1=1", "weight.2=1", "weight.3=1", "weight.4=3", "weight.5=1"}
 	m.lists(text...)
-	if _, err := r.IncrementalReconfig(nil, []string{"5"}, -1); err != zk.ErrBadArguments {
+	if _, err := m.IncrementalReconfig(nil, []string{"5"}, -1); err != zk.ErrBadArguments {
 		t.Errorf("one by one: %v", err)
 	}
 
 	e.Kill(5)
 	e.Kill(3) // servers 1, 2 and 4 have a quorum in two of the three groups
 	e.WaitLeader()
-	r.write()
-	for _, sid := range []int{1, 2, 4} {
-		e.Kill(sid)
-	}
+	m.write()
+	e.KillAll()
 	for sid := 1; sid <= 5; sid++ {
 		e.Restart(sid)
 	}
-	r.write()
+	m.write()
 	m.lists(text...)
-	m.replace([]string{home(1).line(e), home(2).line(e), home(3).line(e)})
 	delete(m.at, 4)
 	delete(m.at, 5)
+	m.replace(m.lines())
 	m.lists()
-	for sid := 1; sid <= 3; sid++ {
-		r.whole(sid)
-	}
+	m.whole(1, 2, 3)
 	m.move(home(3)) // incremental changes work again
-}
-
-// replace requests a complete member list until the request succeeds.
-func (m *mover) replace(whole []string) {
-	m.t.Helper()
-	slices.Sort(whole)
-	ensemble.Eventually(m.t, "the list "+strings.Join(whole, ","), func() bool {
-		_, err := m.Reconfig(whole, -1)
-		if err != nil && err != zk.ErrConnectionClosed && !isCode(err, noQuorum) && !isCode(err, inProgress) {
-			m.t.Fatalf("reconfig: %v", err)
-		}
-		return err == nil
-	})
-	m.write()
 }
 
 // TestReconfigOneToThree grows an ensemble from one server to three and shrinks
@@ -254,12 +227,11 @@ func TestReconfigOneToThree(t *testing.T) {
 			o := reconfigOptions(t, x.of...)
 			o.Servers, o.Config["standaloneEnabled"] = 1, "false"
 			e := ensemble.Start(t, o)
-			r := newReconfigurer(t, e, 1)
-			m := &mover{r, map[int]place{1: home(1)}}
+			m := newMover(t, e, 1, 1)
 			m.write()
 			for _, sid := range []int{2, 3} {
 				e.Restart(sid)
-				r.role(sid, follows)
+				m.role(sid, follows)
 				m.move(home(sid))
 			}
 			e.Kill(1)
@@ -267,7 +239,7 @@ func TestReconfigOneToThree(t *testing.T) {
 			e.Restart(1)
 			m.write()
 			for _, sid := range []int{2, 3} {
-				r.whole(sid)
+				m.whole(sid)
 				delete(m.at, sid)
 				m.change(nil, []string{fmt.Sprint(sid)})
 				m.lists()
@@ -275,7 +247,7 @@ func TestReconfigOneToThree(t *testing.T) {
 			e.Kill(2)
 			e.Kill(3)
 			m.write()
-			r.whole(1)
+			m.whole(1)
 		})
 	}
 }
@@ -324,12 +296,13 @@ func TestReconfigFilesAsApache(t *testing.T) {
 			e.Restart(sid)
 		}
 		e.WaitAll()
-		r := newReconfigurer(t, e, 1)
-		m := &mover{r, map[int]place{1: home(1), 2: home(2)}}
+		m := newMover(t, e, 1, 2)
 		m.move(home(2))
-		_, now := r.get("/zookeeper/config")
+		_, now := m.get("/zookeeper/config")
 		for sid := 1; sid <= 2; sid++ {
-			all = append(all, files(t, e.Dir(sid), fmt.Sprintf("%x", now.Mzxid))...)
+			for _, file := range testutil.Glob(t, filepath.Join(e.Dir(sid), "zoo.cfg*"), 1) { // the version differs between ensembles
+				all = append(all, strings.TrimSuffix(filepath.Base(file), fmt.Sprintf(".%x", now.Mzxid)))
+			}
 		}
 		return all
 	}
@@ -337,17 +310,4 @@ func TestReconfigFilesAsApache(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("there are %q, where Apache's have %q", got, want)
 	}
-}
-
-// files returns the names of zoo.cfg and of the files beside it. It removes the
-// version now from the end of the names.
-func files(t *testing.T, dir, now string) (names []string) {
-	t.Helper()
-	found, err := filepath.Glob(filepath.Join(dir, "zoo.cfg*"))
-	wantErr(t, "list", err, nil)
-	for _, name := range found {
-		name = strings.TrimSuffix(filepath.Base(name), "."+now)
-		names = append(names, name)
-	}
-	return names
 }
