@@ -75,11 +75,7 @@ func ensembleFaults() []fault {
 				s.expect(doctor.ServerStopped, doctor.Critical, h)
 			}
 		}},
-		{code: doctor.CutOff, apache: true, cause: func(t *testing.T, s *scene) {
-			for _, o := range s.Others(s.h) {
-				must(t, s.Cut(t.Context(), s.h.Name, o.Name))
-			}
-		}, person: heal},
+		{code: doctor.CutOff, apache: true, cause: func(t *testing.T, s *scene) { s.separate(t, s.h) }, person: heal},
 		{code: doctor.Outside, apache: true, cause: steps(sh(`sed -i '/^server[.]/d' $config`), restart), person: copyMembers},
 		{code: doctor.MembersDiffer, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			execIn(t, s.h, `echo "server.4=$2:2888:3888" >>"$1"`, s.config, s.Operator.Addr.String())
@@ -296,6 +292,17 @@ var (
 	start, restart = sh(`systemctl start --no-block $unit`), sh(`systemctl restart --no-block $unit`)
 	stop, kill     = sh(`systemctl stop $unit`), sh(`systemctl kill -s KILL $unit`)
 )
+
+// separate lets no data pass between some servers and the others. Connections still open, or doctor would report closed ports.
+func (s *scene) separate(t *testing.T, side ...*testbed.Host) {
+	t.Helper()
+	const handshake = 74 // bytes of a frame with SYN
+	for _, h := range side {
+		for _, o := range s.Others(side...) {
+			must(t, s.Shape(t.Context(), h.Name, o.Name, testbed.Shape{MTU: handshake}))
+		}
+	}
+}
 
 // heal repairs the network.
 func heal(t *testing.T, s *scene) { must(t, s.Heal(t.Context())) }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/sample"
-	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // leaderFaults need four servers: the last one is an observer.
@@ -17,16 +16,12 @@ func leaderFaults() []fault {
 }
 
 // formerLeader separates the leader and the observer from the others, which elect another leader. The former leader has a
-// long syncLimit, so it does not notice for a while that it was replaced, and the observer stays with it.
+// long syncLimit and no fastFailover, so it does not notice for a while that it was replaced, and the observer stays with it.
 func formerLeader(t *testing.T, s *scene) {
 	observer := s.Servers[3]
-	s.reinstall(t, map[string]string{s.h.Name: ", config: {syncLimit: 240}"})
+	s.reinstall(t, map[string]string{"config": "fastFailover: false", s.h.Name: ", config: {syncLimit: 240}"})
 	s.Expect(t, 0, "zkctl leader move "+s.h.Name+" -i hosts.yaml --yes")
-	for _, o := range s.Others(s.h, observer) {
-		for _, h := range []*testbed.Host{s.h, observer} {
-			must(t, s.Cut(t.Context(), h.Name, o.Name))
-		}
-	}
+	s.separate(t, s.h, observer)
 	s.Fill(t, 3, 10, s.Others(s.h, observer)...) // from then on, the observer is behind
 	s.expect(doctor.TwoLeaders, doctor.Critical, nil)
 	s.expect(doctor.OldEpoch, doctor.Error, observer)
