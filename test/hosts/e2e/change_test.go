@@ -58,8 +58,12 @@ func upgradeBinary(t *testing.T, w *world) {
 	r := w.Exits(t, 1, "upgrade", "-i", inv, "--yes", "--binary", old)
 	says(t, r.All(), "nothing was changed", "v0.0.1 (2020-01-01 00:00 UTC) is older than the installed v9.9.9", "--allow-downgrade")
 	w.replaceProgram(t, inv, "", "rollback")
-	first, _, _ := strings.Cut(strings.TrimSpace(w.Zkctl(t, "plan", "-i", inv, "--binary", next).Stdout), "restart each")
-	says(t, first, "careful", "this undoes the rollback")
+	const undoes = "this undoes the rollback"
+	says(t, w.OK(t, "plan", "-i", inv, "--binary", next).Stdout, undoes)
+	// Only a plan that also has harmless steps repeats the others at its top.
+	mixed := w.OK(t, "plan", "-i", w.inventory(t, inventorySpec{config: []string{"snapCount: 30000"}}), "--binary", next).Stdout
+	first, _, _ := strings.Cut(mixed, "restart each")
+	says(t, first, "careful", undoes)
 	says(t, w.OK(t, "rollback", "-i", inv).Stdout, "nothing to do", "no host keeps an earlier version")
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.tidy(t)

@@ -31,10 +31,10 @@ func keepConnections(t *testing.T, w *world) {
 	}
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	says(t, w.OK(t, "events", "-i", inv).Stdout, "connected through the restart", "restart in place")
-	says(t, w.OK(t, "restart", "-i", inv, "--dry-run", "--reboot").Stdout, "will have to reconnect, possibly more than once: the host reboots")
 
 	h := w.Others(w.Leader(t, inv))[0]
 	wr := w.StartWriter(t, h)
+	says(t, w.OK(t, "restart", "-i", inv, "--dry-run", "--reboot").Stdout, "will have to reconnect, possibly more than once: the host reboots")
 	says(t, w.OK(t, "restart", "-i", inv, "--yes", "--only", h.Name, "--close-connections").Stdout, "--close-connections asks for that")
 	if wr.Close(); wr.Report().Dropped == 0 || slices.Equal(processes(), pids) {
 		t.Error("--close-connections has kept the process or its connections")
