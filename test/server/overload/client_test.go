@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -46,12 +48,33 @@ func open(address string) (*client, error) {
 	return c, nil
 }
 
-var frame = rawconn.Frame
+// openSlow is like open, for a client with little room for answers.
+func openSlow(address string) (*client, error) {
+	c, err := open(address)
+	if err == nil {
+		_ = c.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
+	}
+	return c, err
+}
+
+// connect is like open, but must succeed. The client is closed with the test.
+func connect(t *testing.T, address string) *client {
+	t.Helper()
+	c, err := open(address)
+	testutil.Must(t, err)
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func (c *client) send(b []byte) error {
+	_, err := c.Write(b)
+	return err
+}
 
 // request returns the frame of a request.
 func (c *client) request(op proto.Op, body []byte) []byte {
 	c.xid++
-	return frame(append(proto.RequestHeader{Xid: c.xid, Op: op}.Append(nil), body...))
+	return rawconn.Frame(append(proto.RequestHeader{Xid: c.xid, Op: op}.Append(nil), body...))
 }
 
 func (c *client) read() ([]byte, error) { return rawconn.Read(c) }
@@ -61,7 +84,7 @@ func (c *client) do(op proto.Op, body []byte) (*jute.Decoder, error) {
 	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
 		return nil, err
 	}
-	if _, err := c.Write(c.request(op, body)); err != nil {
+	if err := c.send(c.request(op, body)); err != nil {
 		return nil, err
 	}
 	b, err := c.read()
@@ -116,8 +139,10 @@ func (c *client) events(replies, events int) error {
 	return nil
 }
 
-func create(path string, data []byte) []byte {
-	return proto.CreateRequest{Path: path, Data: data, ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate)
+func (c *client) create(t *testing.T, path string, data []byte) {
+	t.Helper()
+	_, err := c.do(proto.OpCreate, proto.CreateRequest{Path: path, Data: data, ACL: proto.WorldAnyone()}.Append(nil, proto.OpCreate))
+	testutil.Must(t, err)
 }
 
 func setData(path string, data []byte) []byte {

@@ -18,26 +18,15 @@ func TestClientsShareALongList(t *testing.T) {
 	testutil.Long(t, "transfers 500 MB")
 	const listers, children, nameSize = 6, 70, 1_000_000
 	e := ensemble.Start(t, ensemble.Options{Config: map[string]string{"forceSync": "no", "maxSessionTimeout": fmt.Sprint(sessionTimeout.Milliseconds())}})
-	connect := func() *client {
-		c, err := open(e.Addr(1))
-		testutil.Must(t, err)
-		t.Cleanup(func() { _ = c.Close() })
-		return c
-	}
-	admin := connect()
-	add := func(path string) {
-		_, err := admin.do(proto.OpCreate, create(path, nil))
-		testutil.Must(t, err)
-	}
-	add("/list")
+	admin := connect(t, e.Addr(1))
+	admin.create(t, "/list", nil)
 	for n := range children {
-		add(fmt.Sprintf("/list/%02d%s", n, strings.Repeat("n", nameSize-2)))
+		admin.create(t, fmt.Sprintf("/list/%02d%s", n, strings.Repeat("n", nameSize-2)), nil)
 	}
 	var all []*client
 	for range listers {
-		c := connect()
-		_, err := c.Write(c.request(proto.OpGetChildren, proto.PathWatch{Path: "/list", Watch: true}.Append(nil)))
-		testutil.Must(t, err)
+		c := connect(t, e.Addr(1))
+		testutil.Must(t, c.send(c.request(proto.OpGetChildren, proto.PathWatch{Path: "/list", Watch: true}.Append(nil))))
 		var size uint32
 		testutil.Must(t, binary.Read(c, binary.BigEndian, &size))
 		if want := proto.ReplyHeaderSize + 4 + children*(4+nameSize); int(size) != want {
@@ -45,7 +34,7 @@ func TestClientsShareALongList(t *testing.T) {
 		}
 		all = append(all, c)
 	}
-	add("/list/last")
+	admin.create(t, "/list/last", nil)
 	for n, c := range all {
 		if _, err := io.CopyN(io.Discard, c, proto.ReplyHeaderSize+4+children*(4+nameSize)); err != nil {
 			t.Fatalf("client %d: %v", n, err)

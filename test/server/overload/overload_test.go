@@ -5,16 +5,16 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
@@ -33,30 +33,31 @@ const (
 	clients     = 100 // per attack
 )
 
-// An attack is the behaviour of one of many clients. run returns the connection
-// that it opened.
+// An attack is the behaviour of one of many clients. run gets the connection and the number of the client.
 type attack struct {
-	name string
-	run  func(address string, n int) (io.Closer, error)
+	name    string
+	connect func(address string) (*client, error)
+	run     func(c *client, n int) error
 	// answered: the client sends valid requests and reads the answers, so the
 	// server has to serve it. Others may be disconnected at any time.
 	answered bool
 }
 
 func attacks() []attack {
+	announcement := binary.BigEndian.AppendUint32(nil, largest)
 	return []attack{
-		{name: "garbage instead of a handshake", run: garbage},
-		{name: "garbage behind a handshake", run: garbageInSession},
-		{name: "half a handshake", run: func(a string, _ int) (io.Closer, error) { return send(dial, a, []byte{0, 0, 0, 45, 0}) }},
-		{name: "the largest requests announced and not sent", run: announced},
-		{name: "the largest requests, half sent", run: halfSent},
-		{name: "the largest writes without reading the answers", run: writes},
-		{name: "the largest writes, and the connection is closed at once", run: writesAndGone},
-		{name: "large answers that are not read", run: unread},
-		{name: "one znode asked for a thousand times in a request", run: multiReads},
-		{name: "reads that wait behind a write", run: readsBehindWrite},
-		{name: "byte after byte", run: byteByByte, answered: true},
-		{name: "a million watches, and a hundred thousand events", run: watches, answered: true},
+		{"garbage instead of a handshake", dial, func(c *client, n int) error { return c.send(noise(n)) }, false},
+		{"garbage behind a handshake", open, garbageInFrames, false},
+		{"half a handshake", dial, sends([]byte{0, 0, 0, 45, 0}), false},
+		{"the largest requests announced and not sent", open, sends(announcement), false},
+		{"the largest requests, half sent", open, sends(slices.Concat(announcement, make([]byte, largest/2))), false},
+		{"the largest writes without reading the answers", open, writes, false},
+		{"the largest writes, and the connection is closed at once", open, writesAndGone, false},
+		{"large answers that are not read", openSlow, unread, false},
+		{"one znode asked for a thousand times in a request", openSlow, multiReads, false},
+		{"reads that wait behind a write", openSlow, readsBehindWrite, false},
+		{"byte after byte", open, byteByByte, true},
+		{"a million watches, and a hundred thousand events", open, watches, true},
 	}
 }
 
@@ -89,41 +90,35 @@ func TestOverload(t *testing.T) {
 // until all of them have finished.
 func (a attack) start(t *testing.T, address string) {
 	t.Helper()
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	var open []io.Closer
+	var finished, closed sync.WaitGroup
+	finished.Add(clients)
 	for n := range clients {
-		all.Go(func() {
-			c, err := a.run(address, n)
-			mu.Lock()
-			defer mu.Unlock()
-			if c != nil {
-				open = append(open, c)
+		closed.Go(func() {
+			c, err := a.connect(address)
+			if err == nil {
+				defer c.Close()
+				err = a.run(c, n)
 			}
 			if a.answered && err != nil {
 				t.Errorf("%s: client %d: %v", a.name, n, err)
 			}
+			finished.Done()
+			finished.Wait()
 		})
 	}
-	all.Wait()
-	for _, c := range open {
-		_ = c.Close()
-	}
+	closed.Wait()
 }
 
 // seed creates the znodes that the attacks use.
 func seed(t *testing.T, address string) {
 	t.Helper()
-	c, err := open(address)
-	testutil.Must(t, err)
+	c := connect(t, address)
 	defer c.Close()
 	for path, size := range map[string]int{"/big": largest, "/half": 500 << 10, "/small": 10} {
-		_, err := c.do(proto.OpCreate, create(path, make([]byte, size)))
-		testutil.Must(t, err)
+		c.create(t, path, make([]byte, size))
 	}
 	for n := range 10 {
-		_, err := c.do(proto.OpCreate, create(fmt.Sprintf("/w%d", n), nil))
-		testutil.Must(t, err)
+		c.create(t, fmt.Sprintf("/w%d", n), nil)
 	}
 }
 
@@ -173,22 +168,9 @@ func after(t *testing.T, address string) {
 			return false
 		}
 		defer c.Close()
-		answer, err := word(address, "mntr")
-		return err == nil && strings.Contains(answer, "zk_num_alive_connections\t2\n") && strings.Contains(answer, "zk_outstanding_requests\t0\n")
+		answer, err := fourletter.Ask(t.Context(), address, fourletter.Mntr)
+		return err == nil && strings.Contains(string(answer), "zk_num_alive_connections\t2\n") && strings.Contains(string(answer), "zk_outstanding_requests\t0\n")
 	})
-}
-
-func word(address, w string) (string, error) {
-	c, err := dial(address)
-	if err != nil {
-		return "", err
-	}
-	defer c.Close()
-	if _, err := io.WriteString(c, w); err != nil {
-		return "", err
-	}
-	b, err := io.ReadAll(c)
-	return string(b), err
 }
 
 // peak returns the maximum memory use of a process so far, in bytes.
@@ -205,16 +187,6 @@ func peak(t *testing.T, pid int) int64 {
 	return kb << 10
 }
 
-// send connects and sends the bytes in b.
-func send(connect func(string) (*client, error), address string, b []byte) (io.Closer, error) {
-	c, err := connect(address)
-	if err != nil {
-		return nil, err
-	}
-	_, err = c.Write(b)
-	return c, err
-}
-
 func noise(n int) []byte {
 	r := rand.New(rand.NewPCG(uint64(n), 1))
 	b := make([]byte, 256<<10)
@@ -224,110 +196,71 @@ func noise(n int) []byte {
 	return b
 }
 
-func garbage(address string, n int) (io.Closer, error) { return send(dial, address, noise(n)) }
+// sends returns an attack that sends some bytes.
+func sends(b []byte) func(*client, int) error {
+	return func(c *client, _ int) error { return c.send(b) }
+}
 
-func garbageInSession(address string, n int) (io.Closer, error) {
+func garbageInFrames(c *client, n int) error {
 	b := noise(n)
 	for i := 0; i+1004 < len(b); i += 1004 { // in frames with a valid length
 		binary.BigEndian.PutUint32(b[i:], 1000)
 		binary.BigEndian.PutUint32(b[i+8:], uint32(b[i+8])%25)
 	}
-	return send(open, address, b)
+	return c.send(b)
 }
 
-func announced(address string, _ int) (io.Closer, error) {
-	return send(open, address, binary.BigEndian.AppendUint32(nil, largest))
-}
-
-func halfSent(address string, _ int) (io.Closer, error) {
-	return send(open, address, append(binary.BigEndian.AppendUint32(nil, largest), make([]byte, largest/2)...))
-}
-
-func writes(address string, n int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
+// write sends the largest write some times.
+func write(c *client, n, times int) (err error) {
+	body := setData(fmt.Sprintf("/w%d", n%10), make([]byte, largest))
+	for ; times > 0 && err == nil; times-- {
+		err = c.send(c.request(proto.OpSetData, body))
 	}
-	data := make([]byte, largest)
-	for range 4 {
-		if _, err := c.Write(c.request(proto.OpSetData, setData(fmt.Sprintf("/w%d", n%10), data))); err != nil {
-			return c, err
-		}
-	}
-	_, err = c.read()
-	return c, err
+	return err
 }
 
-func writesAndGone(address string, n int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
+func writes(c *client, n int) error {
+	err := write(c, n, 4)
+	if err == nil {
+		_, err = c.read()
 	}
+	return err
+}
+
+func writesAndGone(c *client, n int) error {
 	defer c.Close()
-	for range 2 {
-		if _, err := c.Write(c.request(proto.OpSetData, setData(fmt.Sprintf("/w%d", n%10), make([]byte, largest)))); err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
+	return write(c, n, 2)
 }
 
-// unread requests fifty megabytes without reading the answers.
-func unread(address string, _ int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
-	}
-	_ = c.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
-	var b []byte
+// largeReads returns requests for fifty megabytes.
+func largeReads(c *client) (b []byte) {
 	for range 100 {
 		b = append(b, c.request(proto.OpGetData, getData("/half"))...)
 	}
-	_, err = c.Write(b)
-	return c, err
+	return b
 }
 
-func multiReads(address string, n int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
-	}
-	_ = c.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
-	var ops []proto.MultiOp
-	for range 1000 {
-		ops = append(ops, proto.MultiOp{Op: proto.OpGetData, Body: &proto.PathWatch{Path: "/big"}})
-	}
-	_, err = c.Write(c.request(proto.OpMultiRead, proto.AppendMulti(nil, ops)))
-	return c, err
+func unread(c *client, _ int) error { return c.send(largeReads(c)) }
+
+func multiReads(c *client, _ int) error {
+	ops := slices.Repeat([]proto.MultiOp{{Op: proto.OpGetData, Body: &proto.PathWatch{Path: "/big"}}}, 1000)
+	return c.send(c.request(proto.OpMultiRead, proto.AppendMulti(nil, ops)))
 }
 
 // readsBehindWrite causes many answers to become ready at the same time.
-func readsBehindWrite(address string, n int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
-	}
-	_ = c.Conn.(*net.TCPConn).SetReadBuffer(4 << 10)
+func readsBehindWrite(c *client, n int) error {
 	b := c.request(proto.OpSetData, setData(fmt.Sprintf("/w%d", n%10), []byte("x")))
-	for range 100 {
-		b = append(b, c.request(proto.OpGetData, getData("/half"))...)
-	}
-	_, err = c.Write(b)
-	return c, err
+	return c.send(append(b, largeReads(c)...))
 }
 
-func byteByByte(address string, _ int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
-	}
+func byteByByte(c *client, _ int) error {
 	for _, b := range c.request(proto.OpGetData, getData("/small")) {
-		if _, err := c.Write([]byte{b}); err != nil {
-			return c, err
+		if err := c.send([]byte{b}); err != nil {
+			return err
 		}
 	}
-	_, err = c.read()
-	return c, err
+	_, err := c.read()
+	return err
 }
 
 const (
@@ -338,11 +271,7 @@ const (
 // watches sets a watch on each name, and then creates its share of the znodes.
 // The names are the same for all clients, so each client gets an event for each
 // znode.
-func watches(address string, n int) (io.Closer, error) {
-	c, err := open(address)
-	if err != nil {
-		return nil, err
-	}
+func watches(c *client, n int) error {
 	set := proto.SetWatches{Data: []string{}, Child: []string{}} // a server refuses a missing list
 	for i := range watched {
 		set.Exist = append(set.Exist, fmt.Sprintf("/watched-%d", i))
@@ -353,8 +282,8 @@ func watches(address string, n int) (io.Closer, error) {
 	}
 	b := c.request(proto.OpSetWatches, set.Append(nil, proto.OpSetWatches))
 	b = append(b, c.request(proto.OpMulti, proto.AppendMulti(nil, share))...)
-	if _, err := c.Write(b); err != nil {
-		return c, err
+	if err := c.send(b); err != nil {
+		return err
 	}
-	return c, c.events(2, created)
+	return c.events(2, created)
 }
