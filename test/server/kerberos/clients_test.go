@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -19,12 +18,10 @@ import (
 )
 
 func TestJavaClient(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 1)
+	s := newSite(t, 1)
 	s.RestartAll()
-	logins := write(t, filepath.Join(t.TempDir(), "jaas.conf"), "Client { "+module("hbase/node1", k.Keytab("hbase/node1"))+" };")
-	got := java(t, k, "", "-Djava.security.auth.login.config="+logins, "-Dzookeeper.server.principal="+s.principal(1), "testdata/Login.java", s.Addr(1))
+	logins := testutil.TempFile(t, "jaas.conf", "Client { "+module("hbase/node1", s.kdc.Keytab("hbase/node1"))+" };")
+	got := java(t, s.kdc, "", "-Djava.security.auth.login.config="+logins, "-Dzookeeper.server.principal="+s.principal(1), "testdata/Login.java", s.Addr(1))
 	if got != "sasl:hbase/node1@ZK.TEST" {
 		t.Errorf("the id is %q", got)
 	}
@@ -32,13 +29,11 @@ func TestJavaClient(t *testing.T) {
 
 // kazoo uses MIT's library, and asks for mutual authentication.
 func TestKazoo(t *testing.T) {
-	t.Parallel()
 	python := need.Python(t, "kazoo, puresasl, kerberos", "python3-kazoo python3-pure-sasl python3-kerberos")
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 1)
+	s := newSite(t, 1)
 	s.RestartAll()
 	cmd := exec.CommandContext(t.Context(), python, "testdata/login.py", s.Addr(1))
-	cmd.Env = append(k.Env(), "KRB5CCNAME="+k.Kinit("alice", k.Keytab("alice")))
+	cmd.Env = append(s.kdc.Env(), "KRB5CCNAME="+s.kdc.Kinit("alice", s.kdc.Keytab("alice")))
 	if got := strings.TrimSpace(string(testutil.Output(t, cmd))); got != "sasl:alice@ZK.TEST" {
 		t.Errorf("the id is %q", got)
 	}
@@ -77,7 +72,7 @@ func TestIDsEqualApache(t *testing.T) {
 			}
 		}
 	}
-	logins := write(t, filepath.Join(t.TempDir(), "jaas.conf"), "Server { org.apache.zookeeper.server.auth.DigestLoginModule required; };")
+	logins := testutil.TempFile(t, "jaas.conf", "Server { org.apache.zookeeper.server.auth.DigestLoginModule required; };")
 	theirs := strings.Split(java(t, kdc.Start(t, kdc.Options{}), strings.Join(cases, "\n"), "-Djava.security.auth.login.config="+logins,
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=off", "testdata/Names.java"), "\n")
 	if len(theirs) != len(ours) {
@@ -104,8 +99,7 @@ func idOf(text string, removeHost, removeRealm bool, name string) string {
 }
 
 func TestRulesAndSuperUser(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 1)
+	s := newSite(t, 1)
 	s.configure(1, "kerberos.removeHostFromPrincipal=true", "kerberos.removeRealmFromPrincipal=true", "superUser=boss",
 		"security.auth_to_local=RULE:[2:$2](admin)s/.*/boss/ DEFAULT")
 	s.RestartAll()
@@ -119,8 +113,7 @@ func TestRulesAndSuperUser(t *testing.T) {
 
 // The second client has a ticket for the old key when the keytab is replaced.
 func TestNewKeytabWithoutRestart(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 1)
+	s := newSite(t, 1)
 	s.RestartAll()
 	alice := s.user("alice")
 	s.open(alice, s.Addr(1))
@@ -130,19 +123,17 @@ func TestNewKeytabWithoutRestart(t *testing.T) {
 }
 
 func TestClientRenewsTicketOfKinit(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 1)
+	s := newSite(t, 1)
 	s.RestartAll()
-	cache := k.Kinit("alice", k.Keytab("alice"), "-l", "12s", "-r", "1h")
+	cache := s.kdc.Kinit("alice", s.kdc.Keytab("alice"), "-l", "12s", "-r", "1h")
 	expired := time.Now().Add(13 * time.Second)
-	c := s.open(&client.SASL{Kerberos: &client.Kerberos{Cache: cache, Config: k.Config}}, s.Addr(1))
+	c := s.open(&client.SASL{Kerberos: &client.Kerberos{Cache: cache, Config: s.kdc.Config}}, s.Addr(1))
 	ensemble.Eventually(t, "the first ticket to expire", func() bool { return time.Now().After(expired) })
 	s.Stop(1)
 	s.RestartAll()
 	s.wantID(c, "alice@ZK.TEST")
 
-	_, err := s.try(&client.SASL{Kerberos: &client.Kerberos{Cache: cache, Config: k.Config}}, s.Addr(1))
+	_, err := s.try(&client.SASL{Kerberos: &client.Kerberos{Cache: cache, Config: s.kdc.Config}}, s.Addr(1))
 	if !errors.Is(err, client.ErrAuthFailed) || !strings.Contains(err.Error(), "the ticket of kinit expired at") {
 		t.Errorf("a new client with the expired ticket: %v", err)
 	}

@@ -1,23 +1,21 @@
 package kerberos
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
-	"github.com/zkctl/zkctl/test/kdc"
 )
 
 // zkctl's commands log in with Kerberos without an inventory.
 func TestCommandsLogIn(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 1)
+	s := newSite(t, 1)
 	s.RestartAll()
 	ann := "ann@" + s.kdc.Realm
 	keytab := s.kdc.Keytab(ann)
 	byKeytab := "ZKCTL_AUTH=kerberos:" + ann + ":" + keytab
-	jaas := write(t, filepath.Join(t.TempDir(), "client.conf"), "Client { "+module(ann, keytab)+" };")
+	jaas := testutil.TempFile(t, "client.conf", "Client { "+module(ann, keytab)+" };")
 	for _, tc := range []struct {
 		env           []string
 		command, says string

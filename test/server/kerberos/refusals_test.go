@@ -15,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/kdc"
 )
 
 // firstToken returns the token with which a login to server 1 would begin.
@@ -50,9 +49,7 @@ func (s *site) wantRefusal(token []byte, cause string) {
 }
 
 func TestRefusedTokens(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 1)
+	s := newSite(t, 1)
 	s.RestartAll()
 	alice := s.user("alice")
 	token := s.firstToken(alice)
@@ -63,12 +60,12 @@ func TestRefusedTokens(t *testing.T) {
 	s.wantRefusal(token[:len(token)/2], "not a request of Kerberos 5")
 	s.wantRefusal([]byte{}, "this server accepts only Kerberos")
 
-	k.Keytab("http/web")
+	s.kdc.Keytab("http/web")
 	other := s.user("bob")
 	other.Kerberos.Service = "http/web"
 	s.wantRefusal(s.firstToken(other), "but this server is "+s.principal(1))
 
-	k.NewKeys(s.principal(1)) // and the server keeps its old keytab
+	s.kdc.NewKeys(s.principal(1)) // and the server keeps its old keytab
 	if _, err := s.try(s.user("carol"), s.Addr(1)); !errors.Is(err, client.ErrAuthFailed) {
 		t.Errorf("a server with a wrong keytab: %v", err)
 	}
@@ -78,14 +75,12 @@ func TestRefusedTokens(t *testing.T) {
 
 // To the server, a token that was held back looks like one from a client whose clock is behind.
 func TestExpiredTicketAndClockSkew(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 1)
-	s.configure(1, "java.security.krb5.conf="+write(t, filepath.Join(t.TempDir(), "krb5.conf"), "[libdefaults]\nclockskew = 1\n"))
+	s := newSite(t, 1)
+	s.configure(1, "java.security.krb5.conf="+testutil.TempFile(t, "krb5.conf", "[libdefaults]\nclockskew = 1\n"))
 	s.RestartAll()
 	late := s.firstToken(s.user("alice"))
 	bob := s.user("bob")
-	k.Admin("modprinc", "-maxlife", "8s", "bob")
+	s.kdc.Admin("modprinc", "-maxlife", "8s", "bob")
 	short := s.firstToken(bob)
 	over := time.Now().Add(10 * time.Second)
 	ensemble.Eventually(t, "the ticket to expire", func() bool { return time.Now().After(over) })
@@ -94,12 +89,10 @@ func TestExpiredTicketAndClockSkew(t *testing.T) {
 }
 
 func TestServerCheck(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 3)
+	s := newSite(t, 3)
 	good := testutil.ReadFile(t, s.keytab(1))
-	cut := write(t, filepath.Join(t.TempDir(), "cut"), string(good[:len(good)-10]))
-	k.Stop()
+	cut := testutil.TempFile(t, "cut", string(good[:len(good)-10]))
+	s.kdc.Stop()
 	wantCheck := func(want string) {
 		t.Helper()
 		out, err := cli.Output(t, "server", "check", "--config", filepath.Join(s.Dir(1), "zoo.cfg"))
@@ -121,6 +114,6 @@ func TestServerCheck(t *testing.T) {
 	}
 	s.configure(1, "security.auth_to_local=RULES:[1:$1]")
 	wantCheck("is not a rule")
-	s.configure(1, "requireKerberosConfig=true", "java.security.krb5.conf="+write(t, filepath.Join(t.TempDir(), "krb5.conf"), ""))
+	s.configure(1, "requireKerberosConfig=true", "java.security.krb5.conf="+testutil.TempFile(t, "krb5.conf", ""))
 	wantCheck("has no default_realm")
 }

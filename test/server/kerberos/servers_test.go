@@ -9,12 +9,10 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/kdc"
 )
 
 func TestMixedEnsemble(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 3, 2)
+	s := newSite(t, 3, 2)
 	alice := s.user("alice/laptop")
 	writeOnEach := func(sids ...int) {
 		for _, sid := range sids {
@@ -52,10 +50,8 @@ func (s *site) issued(from, to int) (n int) {
 
 // Without new tickets, nobody could be elected after the first ones have expired.
 func TestServersRenewTickets(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 3)
-	k.Admin("modprinc", "-maxlife", "8s", "krbtgt/"+k.Realm)
+	s := newSite(t, 3)
+	s.kdc.Admin("modprinc", "-maxlife", "8s", "krbtgt/"+s.kdc.Realm)
 	s.RestartAll()
 	expired := time.Now().Add(9 * time.Second)
 	ensemble.Eventually(t, "tickets to be renewed without a need for them", func() bool {
@@ -65,15 +61,14 @@ func TestServersRenewTickets(t *testing.T) {
 	s.Kill(leader)
 	s.WaitLeader(leader)
 
-	k.Stop()
+	s.kdc.Stop()
 	s.waitLog(leader%3+1, "cannot get or renew a Kerberos ticket")
-	k.Resume()
+	s.kdc.Resume()
 	s.waitLog(leader%3+1, "tickets for all other servers are renewed")
 }
 
 func TestOutageOfKDC(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 3)
+	s := newSite(t, 3)
 	s.Restart(1)
 	s.Restart(2)
 	s.WaitAll()
@@ -102,14 +97,12 @@ func TestOutageOfKDC(t *testing.T) {
 }
 
 func TestRefusedServers(t *testing.T) {
-	t.Parallel()
-	k := kdc.Start(t, kdc.Options{})
-	s := newSite(t, k, 3)
+	s := newSite(t, 3)
 	s.Restart(1)
 	s.Restart(2)
 	s.WaitAll()
 	for _, name := range []string{"zookeeper/elsewhere", "alice"} {
-		s.sections(3, s.module(3), module(name, k.Keytab(name)))
+		s.sections(3, s.module(3), module(name, s.kdc.Keytab(name)))
 		s.Restart(3)
 		s.waitLog(3, `refused as user \"`+name)
 		if name != "alice" { // a server does not repeat its warnings about one address
@@ -123,7 +116,7 @@ func TestRefusedServers(t *testing.T) {
 	}
 
 	s.sections(3, s.module(3), s.module(3))
-	current := k.NewKeys(s.principal(3))
+	current := s.kdc.NewKeys(s.principal(3))
 	s.Restart(3)
 	s.waitLog(3, "wrong keytab")
 	check(t, os.Rename(current, s.keytab(3)))
@@ -132,8 +125,7 @@ func TestRefusedServers(t *testing.T) {
 
 // While an ensemble changes from passwords to Kerberos, its servers accept both.
 func TestPasswordsBesideKerberos(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 2)
+	s := newSite(t, 2)
 	const digest = " org.apache.zookeeper.server.auth.DigestLoginModule required "
 	s.sections(1, s.module(1)+digest+`user_peer="s";`, digest+`username="peer" password="s";`)
 	s.sections(2, digest+`user_peer="s"; `+s.module(2), s.module(2))
@@ -143,8 +135,7 @@ func TestPasswordsBesideKerberos(t *testing.T) {
 }
 
 func TestReconfigAdmitsHost(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, kdc.Start(t, kdc.Options{}), 3)
+	s := newSite(t, 3)
 	for sid := 1; sid <= 3; sid++ {
 		s.configure(sid, "reconfigEnabled=true", "standaloneEnabled=false", "superUser=admin@ZK.TEST")
 	}

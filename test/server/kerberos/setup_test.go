@@ -23,11 +23,6 @@ func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
 var check = testutil.Must
 
-func write(t *testing.T, path, text string) string {
-	t.Helper()
-	return testutil.WriteFile(t, path, text, 0o600)
-}
-
 // module returns a login module as Apache's guide writes it.
 func module(principal, keytab string) string {
 	return fmt.Sprintf("com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab=%q storeKey=true useTicketCache=false principal=%q;", keytab, principal)
@@ -40,9 +35,12 @@ type site struct {
 	kdc *kdc.KDC
 }
 
-// newSite prepares servers, of which those in apache are Apache's. It does not start them.
-func newSite(t *testing.T, k *kdc.KDC, servers int, apache ...int) *site {
+// newSite starts a KDC and prepares servers, of which those in apache are Apache's. It does not start them.
+// The test runs in parallel with the others.
+func newSite(t *testing.T, servers int, apache ...int) *site {
 	t.Helper()
+	t.Parallel()
+	k := kdc.Start(t, kdc.Options{})
 	o := ensemble.Options{Servers: servers, Direct: servers > 1, Idle: true, Config: map[string]string{
 		"authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider", "sessionRequireClientSASLAuth": "true",
 		"maxSessionTimeout": "60000", "syncLimit": "25", "fastFailover": "false",
@@ -68,7 +66,7 @@ func newSite(t *testing.T, k *kdc.KDC, servers int, apache ...int) *site {
 	s := &site{ensemble.Start(t, o), t, k}
 	for sid := 1; sid <= servers; sid++ {
 		check(t, os.Rename(k.Keytab(s.principal(sid)), s.keytab(sid)))
-		write(t, filepath.Join(s.Dir(sid), "zkdata", "initialize"), "") // a majority may found the ensemble
+		testutil.WriteFile(t, filepath.Join(s.Dir(sid), "zkdata", "initialize"), "", 0o600) // a majority may found the ensemble
 		own := s.module(sid)
 		s.configure(sid, "java.security.krb5.conf="+k.Config, "java.security.auth.login.config="+s.sections(sid, own, own))
 	}
@@ -85,7 +83,7 @@ func (s *site) module(sid int) string { return module(s.principal(sid), s.keytab
 
 // sections writes the login configuration of a server, with the modules that accept logins and those that log in.
 func (s *site) sections(sid int, accept, login string) string {
-	return write(s.t, filepath.Join(s.Dir(sid), "jaas.conf"), fmt.Sprintf("Server { %s };\nQuorumServer { %[1]s };\nQuorumLearner { %s };\n", accept, login))
+	return testutil.WriteFile(s.t, filepath.Join(s.Dir(sid), "jaas.conf"), fmt.Sprintf("Server { %s };\nQuorumServer { %[1]s };\nQuorumLearner { %s };\n", accept, login), 0o600)
 }
 
 // configure adds lines to zoo.cfg.
