@@ -29,7 +29,7 @@ func wantCreate(t *testing.T, driver *process, path, want string) {
 
 func TestJavaClientSecured(t *testing.T) {
 	w, password := secured(t, "")
-	j := *w.compileWith(t, "ClientDriver", ensemble.ClassPathOf(t, newestClient))
+	j := *w.compile(t, "testdata/ClientDriver.java", ensemble.ClassPathOf(t, newestClient))
 	for _, c := range []struct {
 		release     string
 		withoutLast string // the result of a create without the last option

@@ -27,7 +27,7 @@ type dubbo struct {
 
 func newDubbo(t *testing.T, s *site) *dubbo {
 	t.Helper()
-	d, config := &dubbo{java: s.compile(t, "DubboDriver", dubbo33())}, s.settings(t, "Dubbo", 0)
+	d, config := &dubbo{java: s.compile(t, "testdata/DubboDriver.java", classPath(t, dubbo33()))}, s.settings(t, "Dubbo", 0)
 	if s.steady {
 		config = strings.ReplaceAll(config, "\n", "&timeout=120000&blockUntilConnectedWait=120\n")
 	}
@@ -114,7 +114,7 @@ func TestDubboSecured(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	w, password := secured(t, addUser("dubbo", "/dubbo", "/services"))
-	d := &dubbo{java: w.compile(t, "DubboDriver", dubbo33())}
+	d := &dubbo{java: w.compile(t, "testdata/DubboDriver.java", classPath(t, dubbo33()))}
 	d.flags = append(d.flags, strings.Fields(w.settings(t, "Logins and TLS", 1))[:3]...)
 	consumer := func(password string) *process {
 		return d.consumer(t, strings.ReplaceAll(w.settings(t, "Dubbo with logins and TLS", 0), "PASSWORD", password))

@@ -39,7 +39,7 @@ const hbaseMaster = "org.apache.hadoop.hbase.master.HMaster"
 
 func newHBase(t *testing.T, s *site, jars []string) *hbase {
 	t.Helper()
-	j := s.compile(t, "HBaseDriver", jars)
+	j := s.compile(t, "testdata/HBaseDriver.java", classPath(t, jars))
 	for _, p := range []string{"java.nio", "sun.nio.ch", "java.lang", "java.lang.reflect", "jdk.internal.misc", "jdk.internal.ref"} {
 		j.flags = append(j.flags, "--add-opens=java.base/"+p+"=ALL-UNNAMED")
 	}

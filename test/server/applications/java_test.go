@@ -66,18 +66,8 @@ type java struct {
 	flags         []string
 }
 
-// compile compiles a driver from testdata.
-func (s *site) compile(t *testing.T, driver string, artifacts []string) *java {
-	t.Helper()
-	return s.compileWith(t, driver, classPath(t, artifacts))
-}
-
-func (s *site) compileWith(t *testing.T, driver, jars string) *java {
-	t.Helper()
-	return s.compileFile(t, "testdata/"+driver+".java", jars)
-}
-
-func (s *site) compileFile(t *testing.T, source, jars string) *java {
+// compile compiles the source of a driver with a class path.
+func (s *site) compile(t *testing.T, source, jars string) *java {
 	t.Helper()
 	classes := t.TempDir()
 	javac := exec.Command(need.Program(t, "javac", "default-jdk-headless"), "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC",
@@ -146,11 +136,8 @@ func (s *site) launchWith(t *testing.T, name, prefix string, argv []string) *pro
 	must(t, err)
 	defer func() { _ = log.Close() }()
 	p.cmd.Dir, p.cmd.Stderr, p.log = s.dir, log, log.Name()
-	p.in, err = p.cmd.StdinPipe()
-	must(t, err)
-	out, err := p.cmd.StdoutPipe()
-	must(t, err)
-	must(t, p.cmd.Start())
+	in, out := testutil.StartPiped(t, p.cmd)
+	p.in = in
 	go func() {
 		defer close(p.answers)
 		for lines := bufio.NewScanner(out); lines.Scan(); {

@@ -2,7 +2,6 @@ package applications
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -36,7 +35,7 @@ type kafka struct {
 
 func newKafka(t *testing.T, s *site, jars []string) *kafka {
 	t.Helper()
-	k := &kafka{java: s.compile(t, "KafkaDriver", jars), zookeeper: s.settings(t, "Kafka", 0)}
+	k := &kafka{java: s.compile(t, "testdata/KafkaDriver.java", classPath(t, jars)), zookeeper: s.settings(t, "Kafka", 0)}
 	if s.steady {
 		k.zookeeper += "zookeeper.connection.timeout.ms=120000\n"
 	}
@@ -129,12 +128,7 @@ func TestKafkaSecured(t *testing.T) {
 	jaas := w.write(t, "jaas.conf", strings.Replace(w.settings(t, section, 1), "PASSWORD", password, 1))
 	k.flags = append(k.flags, "-Djava.security.auth.login.config="+jaas)
 	k.boot(t, 3).load(t)
-	acl, _, err := w.session(t).ACL(t.Context(), "/kafka/brokers/topics/messages")
-	must(t, err)
-	want := []client.ACL{{Perms: client.PermAll, ID: client.ID{Scheme: "sasl", ID: "kafka"}}, {Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}}}
-	if !slices.Equal(acl, want) {
-		t.Errorf("a topic has the ACL %v, want %v", acl, want)
-	}
+	w.requireOwner(t, "/kafka/brokers/topics/messages", "sasl", "kafka", client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
 	w.operate(t, k.driver)
 	k.fail(t, w)
 	verify(t, k.driver)

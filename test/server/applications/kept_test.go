@@ -43,7 +43,7 @@ func startCrowd(t *testing.T, w *world) crowd {
 	for _, name := range []string{"curator-client", "curator-framework", "curator-recipes", "guava"} {
 		jars += ":" + need.File(t, "/usr/share/java/"+name+".jar", "libcurator-recipes-java")
 	}
-	j := w.compileFile(t, steadySources+"SteadyClient.java", jars)
+	j := w.compile(t, steadySources+"SteadyClient.java", jars)
 
 	const cPackages = "gcc libzookeeper-mt-dev"
 	need.File(t, "/usr/include/zookeeper/zookeeper.h", cPackages)

@@ -165,12 +165,12 @@ func (w *world) ephemerals(t *testing.T) map[string]int64 {
 	return found
 }
 
-// requireOwner checks that a znode gives all permissions to an id, and none to any other.
-func (w *world) requireOwner(t *testing.T, path, scheme, id string) {
+// requireOwner checks that a znode gives all permissions to an id, and to others only what further entries say.
+func (w *world) requireOwner(t *testing.T, path, scheme, id string, further ...client.ACL) {
 	t.Helper()
 	acl, _, err := w.session(t).ACL(t.Context(), path)
 	must(t, err)
-	if want := []client.ACL{{Perms: client.PermAll, ID: client.ID{Scheme: scheme, ID: id}}}; !slices.Equal(acl, want) {
+	if want := append([]client.ACL{{Perms: client.PermAll, ID: client.ID{Scheme: scheme, ID: id}}}, further...); !slices.Equal(acl, want) {
 		t.Errorf("%s has the ACL %v, want %v", path, acl, want)
 	}
 }
