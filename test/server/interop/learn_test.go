@@ -150,8 +150,8 @@ func TestLearnerThatCannotTruncate(t *testing.T) {
 // in one snapshot.
 func inOneSnapshot(t *testing.T, e *ensemble.Ensemble, sid int) {
 	t.Helper()
-	dir := filepath.Join(e.Dir(sid), "zkdata")
-	s, err := storage.Open(storage.Options{DataDir: dir, LogDir: filepath.Join(e.Dir(sid), "zkdatalog")})
+	// Without Member, this would be a standalone start, which gives the history another number.
+	s, err := storage.Open(storage.Options{DataDir: filepath.Join(e.Dir(sid), "zkdata"), LogDir: filepath.Join(e.Dir(sid), "zkdatalog"), Member: true})
 	wantErr(t, "open", err, nil)
 	r, err := s.Recover(t.Context())
 	wantErr(t, "recover", err, nil)
