@@ -133,9 +133,14 @@ func diskFaults() []fault {
 		{code: doctor.NoPurge, cause: steps(sh(`systemctl disable --now $unit-purge.timer`), eightSnapshots), until: sh(`systemctl is-active $unit-purge.timer`)},
 		{code: doctor.PurgeFails, cause: sh(`chmod 0 $txns && ! systemctl start $unit-purge.service && chmod 700 $txns`)},
 		{code: doctor.SlowSync, cause: func(t *testing.T, s *scene) {
-			s.reinstall(t, map[string]string{s.h.Name: ", config: {fsync.warningthresholdms: 1}"})
+			s.inventory(t, map[string]string{s.h.Name: ", config: {fsync.warningthresholdms: 1}"})
+			install := s.Command(t, "zkctl install -i hosts.yaml --yes").Start(t)
+			s.CountFault() // the setting stands for a disk that becomes slow, so install is not to blame for the finding
+			if r := install.Wait(t); r.Code != 0 {
+				t.Fatalf("install: exit status %d\n%s", r.Code, r.All())
+			}
 			s.Fill(t, 100, 10000, s.h)
-		}, person: func(t *testing.T, s *scene) { s.reinstall(t, nil) },
+		}, person: usualSettings,
 			stays: "it counts the slow syncs of the last hour",
 			until: sh(`: >$log`)},
 	}
@@ -150,23 +155,19 @@ func loadFaults() []fault {
 			s.Fill(t, 1, 900000, s.h)
 			s.h = s.leader // it measures proposals
 		}, stays: "it is the largest write since the start of the server", until: restart},
-		{code: doctor.RequestsWait, cause: func(t *testing.T, s *scene) {
+		{code: doctor.RequestsWait, cause: steps(patient, func(t *testing.T, s *scene) {
 			s.load(t, 900, s.leader)
-			for _, o := range s.Others(s.leader) {
-				must(t, s.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 1500 * time.Millisecond}))
+			for _, o := range s.Others(s.leader) { // after a round trip of 3 s, doctor would take the ports for closed
+				must(t, s.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 700 * time.Millisecond}))
 			}
 			s.h = s.leader
-		}, person: steps(disconnect, heal)},
-		{code: doctor.Lags, cause: func(t *testing.T, s *scene) {
-			patient := make(map[string]string) // the leader keeps a follower that is some seconds behind
-			for _, h := range s.Servers {
-				patient[h.Name] = ", config: {syncLimit: 120}"
-			}
-			s.reinstall(t, patient)
-			s.leader, s.h = s.Roles(t, inv)
+		}), person: steps(disconnect, heal), until: usualSettings},
+		{code: doctor.Lags, cause: steps(patient, func(t *testing.T, s *scene) {
+			// One large write blocks the leader's stream. The follower's own packets must pass, or it leaves after 10 s.
+			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{MTU: 500}))
+			s.Fill(t, 1, 1000, s.leader)
 			s.load(t, 300, s.Others(s.h)...)
-			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{Delay: 4 * time.Second}))
-		}, person: steps(disconnect, heal), until: func(t *testing.T, s *scene) { s.reinstall(t, nil) }},
+		}), person: steps(disconnect, heal), until: usualSettings},
 	}
 }
 
@@ -268,6 +269,18 @@ func (s *scene) reinstall(t *testing.T, extra map[string]string) {
 	s.inventory(t, extra)
 	s.OK(t, "install", "-i", inv, "--yes")
 }
+
+// patient makes the servers bear a slow or silent link for two minutes.
+func patient(t *testing.T, s *scene) {
+	extra := map[string]string{"config": "fastFailover: false"}
+	for _, h := range s.Servers {
+		extra[h.Name] = ", config: {syncLimit: 240}"
+	}
+	s.reinstall(t, extra)
+	s.leader, s.h = s.Roles(t, inv)
+}
+
+func usualSettings(t *testing.T, s *scene) { s.reinstall(t, nil) }
 
 // eightSnapshots writes until the server has so many snapshots.
 func eightSnapshots(t *testing.T, s *scene) {
