@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -28,7 +29,11 @@ func restoreOnRebuiltHosts(t *testing.T, w *world) {
 		w.OK(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
 		w.bare(t)
-		r := w.OK(t, "restore", "-i", w.installedWith(t, spec), "--yes", files[0])
+		rebuilt := w.inventory(t, spec)
+		install := w.Command(t, fixture.Line("install", "-i", rebuilt, "--yes")).Start(t)
+		w.CountFault() // the empty servers turn away the client, which has seen later zxids, and doctor rightly says so
+		ends(t, install, 0)
+		r := w.OK(t, "restore", "-i", rebuilt, "--yes", files[0])
 		first, _, _ := strings.Cut(r.Stdout, "\n")
 		token := w.lockToken(t, hosts)
 		if token <= last {
