@@ -114,8 +114,9 @@ func rule(t *testing.T, e *Ensemble, node int, rule string) {
 
 func reportsPortOf(t *testing.T, e *Ensemble, sid int) bool {
 	t.Helper()
-	return slices.ContainsFunc(ask(t, e, "status").Findings, func(f finding) bool {
-		return f.Code == "quorum-port-closed" && strings.Contains(f.What, e.net.Node(sid).Addr.String()+":2888")
+	host := e.net.Node(sid).Addr.String()
+	return slices.ContainsFunc(ask(t, e, "status").Findings, func(f finding) bool { // in a server's words, or in those of status
+		return f.Code == "quorum-port-closed" && (strings.Contains(f.What, host+":2888") || strings.Contains(f.What, "2888 at "+host))
 	})
 }
 
