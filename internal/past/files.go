@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/held"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -27,30 +26,28 @@ type file struct {
 }
 
 // files are the snapshots and logs of a server, sorted by zxid. They stay open, so a purge does not affect the reader.
-// As a file system, files opens only these.
 type files struct {
-	disk.FS
+	*held.Files
 	snapshots, logs []file
-	open            map[string]disk.File
 	record          logwalk.Record
 }
 
 // holdFiles opens the files of data directories, or of their version-2.
 func holdFiles(fsys disk.FS, dirs []string) (*files, error) {
-	f := &files{FS: fsys, open: map[string]disk.File{}}
+	f := &files{Files: held.On(fsys)}
 	for _, dir := range dirs {
 		if st, err := fsys.Stat(filepath.Join(dir, storage.VersionDir)); err == nil && st.Dir {
 			dir = filepath.Join(dir, storage.VersionDir)
 		}
 		if err := f.hold(dir); err != nil {
-			f.close()
+			f.Close()
 			return nil, err
 		}
 		if record, _ := storage.Recorded(fsys, dir); record.Path != "" { // without it, the other hosts confirm where epochs ended
 			f.record = record
 		}
 	}
-	if len(f.open) == 0 {
+	if len(f.snapshots)+len(f.logs) == 0 {
 		return nil, fmt.Errorf("there is no snapshot and no log in %q", dirs)
 	}
 	byZxid := func(a, b file) int { return cmp.Compare(a.zxid, b.zxid) }
@@ -70,17 +67,14 @@ func (f *files) hold(dir string) error {
 		}
 		path := filepath.Join(dir, in.Name)
 		kind, zxid := storage.ParseName(in.Name)
-		if in.Dir || kind == storage.KindOther || f.open[path] != nil {
+		if in.Dir || kind == storage.KindOther || f.Has(path) {
 			continue
 		}
-		held, err := f.FS.OpenFile(path, os.O_RDONLY, 0)
-		if errors.Is(err, fs.ErrNotExist) {
+		if found, err := f.Hold(path); err != nil {
+			return err
+		} else if !found {
 			continue // it was purged just now
 		}
-		if err != nil {
-			return err
-		}
-		f.open[path] = held
 		if kind == storage.KindSnapshot {
 			f.snapshots = append(f.snapshots, file{path, zxid, in.ModTime})
 		} else {
@@ -89,24 +83,6 @@ func (f *files) hold(dir string) error {
 	}
 	return nil
 }
-
-func (f *files) close() {
-	for _, held := range f.open {
-		_ = held.Close() // it was only read
-	}
-}
-
-// OpenFile returns a file that is held.
-func (f *files) OpenFile(path string, _ int, _ fs.FileMode) (disk.File, error) {
-	if held := f.open[path]; held != nil {
-		return heldFile{held}, nil
-	}
-	return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrNotExist}
-}
-
-type heldFile struct{ disk.File }
-
-func (heldFile) Close() error { return nil }
 
 // errEnough ends the reading of logs early.
 var errEnough = errors.New("enough was read")

@@ -173,7 +173,7 @@ func TestPurgeMeanwhile(t *testing.T) {
 	must(t, os.CopyFS(dir, os.DirFS("../../pkg/server/storage/testdata/apache-3.9")))
 	f, err := holdFiles(disk.OS{}, []string{dir})
 	must(t, err)
-	defer f.close()
+	defer f.Close()
 	must(t, os.RemoveAll(filepath.Join(dir, storage.VersionDir)))
 	p, err := newTimeline(f, request{Serving: true, Applied: 9, Newest: 9}).plan(t.Context())
 	if err != nil || p.At.Zxid != 9 || p.Base != 4 {

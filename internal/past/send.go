@@ -73,7 +73,7 @@ func send(ctx context.Context, fsys disk.FS, w *bufio.Writer, r request, dirs []
 	if err != nil {
 		return refusal{err}
 	}
-	defer f.close()
+	defer f.Close()
 	t := newTimeline(f, r)
 	if r.JoinsFrom != nil {
 		joins, err := t.joinsFrom(ctx, *r.JoinsFrom)

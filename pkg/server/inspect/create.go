@@ -49,8 +49,13 @@ func Create(ctx context.Context, o CreateOptions) (*Created, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := builder{live: o.Live, scanner: newLogScanner(ctx, o.Files.Logs), tree: tree.New(treeOptions())}
-	if b.Walk = (logwalk.Walk{Logs: walkFiles(o.Files.Logs), Record: record, Goal: logwalk.End}); o.Zxid != nil {
+	scanner, err := newLogScanner(ctx, Files{Logs: o.Files.Logs})
+	if err != nil {
+		return nil, err
+	}
+	defer scanner.fs.Close()
+	b := builder{live: o.Live, scanner: scanner, tree: tree.New(treeOptions())}
+	if b.Walk = (logwalk.Walk{Logs: walkFiles(scanner.logs), Record: record, Goal: logwalk.End}); o.Zxid != nil {
 		b.Goal = int64(*o.Zxid)
 	}
 	if err := b.Start(walkFiles(o.Files.Snapshots), b.load); err != nil {

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -29,6 +31,7 @@ type DigestCheck struct {
 type digestCheck struct {
 	DigestCheck
 	snapshots []string
+	recorded  logwalk.Record
 	tree      *tree.Tree
 	from      string // the snapshot that the tree began with; "" means an empty tree
 	last      int64  // zxid of the tree
@@ -40,7 +43,9 @@ type digestCheck struct {
 	hasDigests bool // there was a digest
 }
 
-func newDigestCheck(files Files) *digestCheck { return &digestCheck{snapshots: files.Snapshots} }
+func newDigestCheck(files Files, recorded logwalk.Record) *digestCheck {
+	return &digestCheck{snapshots: files.Snapshots, recorded: recorded}
+}
 
 // record applies a transaction and compares the digest.
 func (c *digestCheck) record(e *logScanner, file string, at int64, x *txn.Txn) error {
@@ -49,7 +54,7 @@ func (c *digestCheck) record(e *logScanner, file string, at int64, x *txn.Txn) e
 	switch {
 	case c.tree != nil && x.Zxid <= c.last:
 		return nil // the tree contains it
-	case c.tree != nil && storage.Follows(c.last, x.Zxid):
+	case c.tree != nil && c.recorded.Follows(c.last, x.Zxid):
 	default:
 		if err := c.findTree(x.Zxid); err != nil {
 			return err
@@ -76,7 +81,7 @@ func (c *digestCheck) record(e *logScanner, file string, at int64, x *txn.Txn) e
 // directly after it. Otherwise there is no tree.
 func (c *digestCheck) findTree(zxid int64) error {
 	c.tree = nil
-	before := func(at int64) bool { return at < zxid && storage.Follows(at, zxid) }
+	before := func(at int64) bool { return at < zxid && c.recorded.Follows(at, zxid) }
 	behind := func(at int64) bool { return at == zxid }
 	for _, fits := range []func(int64) bool{before, behind} {
 		for i := len(c.snapshots) - 1; i >= 0; i-- {
@@ -94,10 +99,10 @@ func (c *digestCheck) findTree(zxid int64) error {
 	return nil
 }
 
-// load loads a snapshot. It ignores a damaged one, which zkctl snapshot verify reports.
+// load loads a snapshot. It ignores a damaged one, which zkctl snapshot verify reports, and one that was purged.
 func (c *digestCheck) load(path string) (bool, error) {
 	t, info, err := storage.ReadSnapshotFile(path, treeOptions())
-	if errors.Is(err, storage.ErrCorrupt) {
+	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	if err != nil {

@@ -15,10 +15,16 @@ type DumpOptions struct {
 
 // Dump reads log files in order and calls visit with each transaction that the filter selects. It
 // keeps one record in memory. It returns findings about unreadable parts: a torn end, which the
-// newest file of a running or killed server may have, damage, or that there are no transactions.
+// newest file of a killed server may have, damage, or that there are no transactions.
 // After damage it continues with the next file. An error is one of the disk or of visit.
 func Dump(ctx context.Context, logs []string, o DumpOptions, visit func(*Entry) error) ([]Finding, error) {
-	ends, sizes, any := newLogScanner(ctx, logs), make([]int64, len(logs)), false
+	ends, err := newLogScanner(ctx, Files{Logs: logs})
+	if err != nil {
+		return nil, err
+	}
+	defer ends.fs.Close()
+	logs = ends.logs
+	sizes, any := make([]int64, len(logs)), false
 	for i, path := range logs {
 		_, size, err := ends.scan(i, func(at int64, rec storage.Record) error {
 			any = true

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
+	"github.com/zkctl/zkctl/internal/held"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -16,15 +18,35 @@ import (
 // logScanner reads log files and collects findings about them.
 type logScanner struct {
 	ctx      context.Context
-	fs       disk.FS
+	fs       *held.Files
 	logs     []string
 	findings []Finding
 	last     int64 // zxid of the last record that was read, of all files
 }
 
-func newLogScanner(ctx context.Context, logs []string) *logScanner {
-	return &logScanner{ctx: ctx, fs: disk.OS{}, logs: logs, findings: []Finding{}}
+// newLogScanner holds the files of a server that may be running, until the caller closes its fs. If a purge has just
+// removed a log, it leaves out the earlier ones too.
+func newLogScanner(ctx context.Context, files Files) (*logScanner, error) {
+	e := &logScanner{ctx: ctx, fs: held.On(disk.OS{}), logs: files.Logs, findings: []Finding{}}
+	for _, path := range files.Snapshots {
+		_, _ = e.fs.Hold(path) // if it is needed, reading it reports the error
+	}
+	for i, path := range slices.Backward(files.Logs) {
+		found, err := e.fs.Hold(path)
+		if err != nil {
+			e.fs.Close()
+			return nil, fmt.Errorf("open log: %w", err)
+		}
+		if !found && i+1 < len(files.Logs) { // a purge never removes the newest
+			e.logs = files.Logs[i+1:]
+			e.add(Note, path, 0, removedMeanwhile, "")
+			break
+		}
+	}
+	return e, nil
 }
+
+const removedMeanwhile = "the file was removed just now, as by a purge"
 
 // scan calls visit with the records of file i. It returns the end of the last readable record and
 // the length of the file. Damage at the end becomes a finding; an error is one of the disk or of
@@ -74,7 +96,7 @@ func (e *logScanner) checkNext(zxid int64) {
 		return
 	}
 	f := &e.findings[len(e.findings)-1]
-	if f.Grade == Note && f.Zxid == Zxid(e.last) && zxid > e.last && !storage.Follows(e.last, zxid) {
+	if f.Grade == Note && f.What != removedMeanwhile && f.Zxid == Zxid(e.last) && zxid > e.last && !storage.Follows(e.last, zxid) {
 		f.Grade, f.Do = Damage, adviceDamage
 		f.What += fmt.Sprintf("; transactions are missing: the next file goes on with %v", Zxid(zxid))
 	}

@@ -3,8 +3,11 @@ package inspect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -176,8 +179,16 @@ func VerifySnapshots(ctx context.Context, files []string) (*SnapshotReport, erro
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
+		before, _ := os.Stat(path) // reading it reports an error
 		t, info, err := storage.ReadSnapshotFile(path, treeOptions())
-		if err != nil {
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && path != files[len(files)-1]:
+			r.Findings = append(r.Findings, Finding{Grade: Note, File: path, What: removedMeanwhile})
+			continue
+		case errors.Is(err, storage.ErrCorrupt) && grows(path, before):
+			r.Findings = append(r.Findings, Finding{Grade: Note, File: path, What: "the file is still being written"})
+			continue
+		case err != nil:
 			f, disk := badSnapshot(path, err)
 			if disk != nil {
 				return nil, disk
@@ -193,6 +204,20 @@ func VerifySnapshots(ctx context.Context, files []string) (*SnapshotReport, erro
 		r.Findings = append(r.Findings, snapshotNotes(path, t, info)...)
 	}
 	return r, nil
+}
+
+// grows reports whether a file has become longer than it was, or does so within a moment. Apache ZooKeeper writes a
+// snapshot under its final name.
+func grows(path string, was fs.FileInfo) bool {
+	const moment = 250 * time.Millisecond
+	if was == nil {
+		return false
+	}
+	if time.Since(was.ModTime()).Abs() < 4*moment {
+		time.Sleep(moment)
+	}
+	now, err := os.Stat(path)
+	return err == nil && now.Size() > was.Size()
 }
 
 // znodes returns the number of znodes. NodeCount counts the root twice, like Apache ZooKeeper.

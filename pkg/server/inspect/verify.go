@@ -94,12 +94,17 @@ type verifier struct {
 // files of a directory must form one history, except for gaps that a snapshot covers; files given
 // by name need not. An error is one of the disk; problems of the files are in the report.
 func VerifyLogs(ctx context.Context, files Files, o VerifyOptions) (*LogReport, error) {
-	v := &verifier{logScanner: newLogScanner(ctx, files.Logs), files: files}
+	scanner, err := newLogScanner(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	defer scanner.fs.Close()
+	v := &verifier{logScanner: scanner, files: files}
 	v.recorded, _ = files.recorded(v.fs) // the logs can be checked without it
 	if !o.NoDigests {
-		v.digest = newDigestCheck(files)
+		v.digest = newDigestCheck(files, v.recorded)
 	}
-	for i, path := range files.Logs {
+	for i, path := range v.logs {
 		in := LogFile{File: path}
 		var err error
 		in.End, in.Bytes, err = v.scan(i, func(at int64, rec storage.Record) error { return v.record(&in, at, rec) })
@@ -175,7 +180,7 @@ func (v *verifier) checkOrder(in *LogFile, at, zxid int64) {
 func (v *verifier) coveredBySnapshot(zxid int64) bool {
 	for _, path := range v.files.Snapshots {
 		_, at := storage.ParseName(filepath.Base(path))
-		if (at >= zxid || v.recorded.Follows(at, zxid)) && storage.VerifySnapshot(path) == nil {
+		if (at >= zxid || v.recorded.Follows(at, zxid)) && storage.VerifySnapshotOn(v.fs, path) == nil {
 			return true
 		}
 	}

@@ -62,14 +62,25 @@ type LogReader struct {
 	mark  mark
 	err   error
 	reuse []byte // for skipped records
+
+	shared   disk.FS // the file system, if a server may be writing the file: see growing.go
+	examined bool    // lookAgain has set notTorn
+	notTorn  string
 }
 
 // OpenLog opens a log file of the operating system. A file shorter than a header reads as empty: a
-// crash during its creation can leave one.
-func OpenLog(path string) (*LogReader, error) { return openLog(disk.OS{}, path) }
+// crash during its creation can leave one. A server may be writing the file. The reader then gets at least the
+// records that were complete when it was opened.
+func OpenLog(path string) (*LogReader, error) { return OpenLogOn(disk.OS{}, path) }
 
 // OpenLogOn is OpenLog for another file system.
-func OpenLogOn(fsys disk.FS, path string) (*LogReader, error) { return openLog(fsys, path) }
+func OpenLogOn(fsys disk.FS, path string) (*LogReader, error) {
+	l, err := openLog(fsys, path)
+	if err == nil {
+		l.shared = fsys
+	}
+	return l, err
+}
 
 func openLog(fsys disk.FS, path string) (*LogReader, error) {
 	f, err := fsys.OpenFile(path, os.O_RDONLY, 0)
@@ -138,8 +149,11 @@ func (l *LogReader) next(reuse bool) ([]byte, error) {
 	}
 	entry, err := l.read(reuse)
 	if err != nil {
-		l.err = err
-		return nil, err
+		var d *DamageError
+		if l.err = err; l.shared != nil && errors.As(err, &d) {
+			l.err = l.lookAgain(d)
+		}
+		return nil, l.err
 	}
 	l.off += int64(len(entry)) + recordExtra
 	l.last = zxidOf(entry)

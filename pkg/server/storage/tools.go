@@ -25,12 +25,28 @@ func Follows(last, next int64) bool { return logwalk.Follows(last, next) }
 
 // CheckTorn checks whether damage that Next found in the newest log file of a directory is a torn
 // tail, which [Store.Recover] cuts. It returns "" if it is, and otherwise the reason why not.
-func (l *LogReader) CheckTorn(d *DamageError) (whyNot string, err error) { return tornOrLost(l, d) }
+func (l *LogReader) CheckTorn(d *DamageError) (whyNot string, err error) {
+	if l.examined {
+		return l.notTorn, nil
+	}
+	return tornOrLost(l, d)
+}
 
 // CheckEnd checks whether a file that ends cleanly had more records. It returns "" if it had not, and
 // otherwise how that is known. Call it after Next has returned io.EOF. A file to which a server has
 // appended since then counts as complete.
 func (l *LogReader) CheckEnd() (lost string, err error) {
+	if lost, err = l.lostEnd(); lost == "" || l.shared == nil {
+		return lost, err
+	}
+	again, err := l.refreshed() // a server that closes the file removes the marks
+	if err != nil {
+		return "", err
+	}
+	return again.lostEnd()
+}
+
+func (l *LogReader) lostEnd() (lost string, err error) {
 	m, missing, err := l.lastMark()
 	switch {
 	case err != nil, m.from <= l.off && !missing:

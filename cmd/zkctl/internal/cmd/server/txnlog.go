@@ -377,7 +377,7 @@ func txnlogCut(env cmdutil.Environment) *cli.Command {
 		Name: "cut", Usage: "remove the transactions after a zxid, on a stopped server", ArgsUsage: "DATADIR [DATALOGDIR]",
 		Description: "Acknowledged writes after that zxid are lost. Do not cut a member of an ensemble, " +
 			"because others may still have these writes: use zkctl server rejoin, which copies " +
-			"the state of the leader. The old files are kept beside version-2.",
+			"the state of the leader. The old files are kept beside version-2. If the log has no damage, cut says so first.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to keep (required)", Required: true, Destination: &o.to},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be removed, and change nothing", Destination: &o.dryRun},
@@ -398,7 +398,14 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	case !o.yes && !o.dryRun:
 		return cmdutil.Usagef("txnlog cut loses transactions: look with --dry-run first, then confirm with --yes")
 	}
-	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), DryRun: o.dryRun, Now: time.Now()})
+	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), DryRun: true})
+	if err == nil && r.Lost > 0 && isWhole(c.Context, c.Args().Slice()) {
+		fmt.Fprintf(o.env.Stderr, "warning: the log is whole, so the server needs no cut to start. The cut drops %s that may have been acknowledged\n",
+			humanize.Count(r.Lost, "transaction"))
+	}
+	if err == nil && !o.dryRun {
+		r, err = inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), Now: time.Now()})
+	}
 	if r == nil {
 		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + "; nothing was changed"}
 	}
@@ -406,6 +413,16 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", humanize.Count(r.Lost, "transaction"), r.Zxid), err)
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeCutReport(w, r) }), err)
+}
+
+// isWhole reports whether the logs in data directories have no damage. A torn end is none.
+func isWhole(ctx context.Context, dirs []string) bool {
+	files, err := inspect.Find(storage.KindLog, dirs...)
+	if err != nil {
+		return false
+	}
+	r, err := inspect.VerifyLogs(ctx, files, inspect.VerifyOptions{})
+	return err == nil && r.Worst() != inspect.Damage
 }
 
 func writeCutReport(w io.Writer, r *inspect.CutReport) error {
