@@ -15,7 +15,7 @@
 //
 // The second proof fails where a server of Apache ZooKeeper got a snapshot from its leader, because it keeps its old
 // logs. So each change of the epoch has a grade (see join), and the caller asks the other hosts about those that one
-// host cannot prove. A server of zkctl records where each epoch ended, and keeps no such logs.
+// host cannot prove. A server of zkctl records where each epoch ended, and keeps only the committed part of such logs.
 //
 // # Fuzzy snapshots
 //

@@ -21,6 +21,7 @@ type TooEarlyError struct {
 	host   string
 	joins  []join   // that other hosts must confirm for the earliest point
 	damage []string // of the files of the host
+	gaps   [][]gap  // of each host that was asked for changes
 }
 
 // orBackup is the remedy if the hosts cannot answer. It is worded for znode log too, which reads no backup.
@@ -79,6 +80,7 @@ type failures struct {
 	early  *TooEarlyError // the earliest
 	late   *TooLateError  // the latest
 	others []hostError
+	gaps   [][]gap
 }
 
 // A hostError is the same error of one or more hosts.
@@ -99,6 +101,8 @@ func (f *failures) add(host string, err error) {
 		if f.early == nil || early.EarliestZxid < f.early.EarliestZxid {
 			f.early, early.host = early, host
 		}
+		f.gaps = append(f.gaps, early.gaps...)
+		f.early.gaps = f.gaps
 		for _, damage := range early.damage {
 			f.add(host, errors.New(damage))
 		}

@@ -127,7 +127,7 @@ func readChanges(ctx context.Context, src Source, path string, recursive bool, s
 	}
 	var short *TooEarlyError
 	for {
-		r, err := s.changes(ctx, shown, from, until, visit)
+		r, err := s.acrossGaps(ctx, shown, from, until, visit)
 		var early *TooEarlyError
 		switch {
 		case !errors.As(err, &early):
@@ -150,7 +150,9 @@ func readChanges(ctx context.Context, src Source, path string, recursive bool, s
 func (s *survey) changes(ctx context.Context, shown scope, from, until Point, visit func(Change) error) (r Range, err error) {
 	notes, err := s.each(ctx, func(h Host) error {
 		var p replay
+		began := false
 		p.shown, p.emit = shown, func(changes []Change) error {
+			began = true
 			for _, c := range changes {
 				if err := visit(c); err != nil {
 					return stopError{err}
@@ -159,9 +161,8 @@ func (s *survey) changes(ctx context.Context, shown scope, from, until Point, vi
 			from = AtZxid(changes[0].Zxid)
 			return nil
 		}
-		before := from
 		done, err := s.read(ctx, h, request{Scope: shown.needed(), At: from, Until: &until}, p)
-		if r.Since.From == "" && (err == nil || from != before) {
+		if r.Since.From == "" && (err == nil || began) {
 			r.Since = stateOf(h, &header{}, done.head.At)
 		}
 		if err == nil {

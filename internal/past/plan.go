@@ -310,7 +310,7 @@ func (t *timeline) tooEarly(ctx context.Context, after int64) error {
 			return err
 		}
 		if ok && m.Zxid > after {
-			return &TooEarlyError{Earliest: time.UnixMilli(m.Time), EarliestZxid: Zxid(m.Zxid), joins: joins, damage: t.notes}
+			return &TooEarlyError{Earliest: time.UnixMilli(m.Time), EarliestZxid: Zxid(m.Zxid), joins: joins, damage: t.notes, gaps: [][]gap{t.gaps(ctx)}}
 		}
 	}
 	return errors.New(strings.Join(append([]string{"no whole snapshot and no complete log lead to that point"}, t.notes...), "; "))

@@ -9,7 +9,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
-// A Replacement ended a history on a host: a backup was restored, or the leader sent a snapshot.
+// A Replacement ended a history on a host: a backup was restored, or a leader with another history sent a snapshot.
 type Replacement struct {
 	When time.Time `json:"when"`
 	Why  string    `json:"why"`

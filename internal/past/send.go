@@ -46,7 +46,7 @@ func SendFrom(ctx context.Context, fsys disk.FS, w io.Writer, text []byte, dirs 
 	if errors.As(err, &refused) {
 		h := header{Error: err.Error()}
 		if !errors.As(err, &h.Late) && errors.As(err, &h.Early) {
-			h.Joins, h.Notes = h.Early.joins, h.Early.damage
+			h.Joins, h.Notes, h.Gaps = h.Early.joins, h.Early.damage, slices.Concat(h.Early.gaps...)
 			h.Early.Replaced = replacements(fsys, dirs)
 		}
 		err = writeHeader(out, &h)

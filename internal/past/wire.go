@@ -20,7 +20,8 @@ import (
 //	a frame for each operation               and in the answer to request.JoinsFrom
 //	an empty frame of the kind frameEnd
 //
-// and a frame is kind (1) | length (4) | contents. Increase version with every change of it or of request.
+// and a frame is kind (1) | length (4) | contents. Increase version with every change of it or of request,
+// unless that only adds a field which both sides can do without.
 const (
 	version = 1
 	magic   = "zkctl past\n"
@@ -82,6 +83,7 @@ type header struct {
 
 	Notes []string       `json:"notes,omitempty"`
 	Early *TooEarlyError `json:"early,omitempty"`
+	Gaps  []gap          `json:"gaps,omitempty"` // with Early, if changes were asked for
 	Late  *TooLateError  `json:"late,omitempty"`
 	Error string         `json:"error,omitempty"`
 }
@@ -148,7 +150,9 @@ func (r *frameReader) header() (*header, error) {
 	case err != nil:
 		return nil, err
 	case h.Early != nil:
-		h.Early.joins, h.Early.damage = h.Joins, h.Notes
+		if h.Early.joins, h.Early.damage = h.Joins, h.Notes; len(h.Gaps) > 0 {
+			h.Early.gaps = [][]gap{h.Gaps}
+		}
 		return nil, h.Early
 	case h.Late != nil:
 		return nil, h.Late

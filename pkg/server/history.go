@@ -3,9 +3,13 @@ package server
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
 
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -15,12 +19,18 @@ func (s *Server) history() quorum.History {
 	if s.cfg.SnapshotSizeFactor < 0 {
 		return nil
 	}
-	return logHistory{s.store, s.cfg.SnapshotSizeFactor}
+	return logHistory{s.store, s.cfg.SnapshotSizeFactor, filepath.Join(s.cfg.DataDir, storage.VersionDir)}
 }
 
 type logHistory struct {
 	store  *storage.Store
 	factor float64
+	dir    string // the version-2 of dataDir
+}
+
+// EpochEnds returns the last zxids of the earlier epochs, for a learner that gets a snapshot.
+func (h logHistory) EpochEnds() []int64 {
+	return slices.Sorted(maps.Values(storage.EpochStarts(disk.OS{}, h.dir)))
 }
 
 // Past implements [quorum.History]. As in ZKDatabase.java, the limit is a share of the size

@@ -49,7 +49,7 @@ func ofJoining() []mutant {
 		{"logged proposals are forgotten at the end of a role", zab + "/peer.go",
 			"\tfor len(p.history.pending) > 0 {\n\t\tp.commitNext()\n\t}\n\tp.adoptLoggedEpoch()", "\tp.history.pending, p.history.logged = nil, p.history.committed\n\tp.adoptLoggedEpoch()", zab, "^TestSlowDiskBetweenRoles$"},
 		{"messages of an ended role are sent later", zab + "/peer.go", "p.leading, p.following, p.after, p.sync = nil, nil, nil, SyncNone", "p.leading, p.following, p.sync = nil, nil, SyncNone", zab, "^TestSlowDiskBetweenRoles$"},
-		{"a leader's snapshot is not saved", pipeline + "/transfer.go", "err := p.store.Install(t.Snapshot(), nil)", "err := error(nil)", pipeline, "^TestInstallIsOnDisk$"},
+		{"a leader's snapshot is not saved", pipeline + "/transfer.go", "err := p.store.Install(snap, nil)", "err := error(nil)", pipeline, "^TestInstallIsOnDisk$"},
 		{"NEWLEADER is sent before the snapshot", zab + "/leader.go", "\tp.send(l.sid, Packet{Kind: kind, Zxid: plan.zxid,", "\tdefer p.send(l.sid, Packet{Kind: kind, Zxid: plan.zxid,", zab, "^TestTraces$/^snap_far_behind$"},
 		{"a snapshot is newer than its zxid", zab + "/ready.go", "return r.Mark == o.snap", "return r.Mark == 0", zab, "^TestOutbox$"},
 		{"clients are served before what is committed is applied", quorum + "/execute.go", "if r.Role != nil && !r.Role.Serving {", "if r.Role != nil {", quorum, "^TestServesWhatWasCommitted$"},

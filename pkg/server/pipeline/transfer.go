@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/quorum"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
@@ -81,8 +82,8 @@ func (p *Pipeline) Truncate(zxid zab.Zxid) error {
 
 // Install implements [quorum.Machine].
 func (p *Pipeline) Install(s quorum.Staged, zxid zab.Zxid) error {
-	t, ok := s.(*tree.Tree)
-	if !ok {
+	t := treeIn(s)
+	if t == nil {
 		return fmt.Errorf("no snapshot was received for %v", zxid)
 	}
 	p.closeHeld("the new leader has sent a snapshot")
@@ -90,7 +91,11 @@ func (p *Pipeline) Install(s quorum.Staged, zxid zab.Zxid) error {
 	t.SetLastZxid(int64(zxid))
 	// Without a digest: the tree is fuzzy, and a server that starts from this file would
 	// compare its digest with the log that follows.
-	if err := p.store.Install(t.Snapshot(), nil); err != nil {
+	var snap storage.Snapshotter = t.Snapshot()
+	if r, ok := s.(*received); ok {
+		snap = leadersSnapshot{snap, r.epochEnds}
+	}
+	if err := p.store.Install(snap, nil); err != nil {
 		return fmt.Errorf("save the leader's snapshot of %v: %w", zxid, err)
 	}
 	p.replaceTree(t)
@@ -122,12 +127,37 @@ func (p *Pipeline) Receive(r io.Reader) (quorum.Staged, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot from the leader: %w", err)
 	}
-	return t, nil
+	return &received{tree: t}, nil
 }
+
+// received is the snapshot of a leader until it is installed. That of a restore is a plain tree.
+type received struct {
+	tree      *tree.Tree
+	epochEnds []int64
+}
+
+// TakeEpochEnds is called by package quorum with what the leader has told.
+func (r *received) TakeEpochEnds(ends []int64) { r.epochEnds = ends }
+
+func treeIn(s quorum.Staged) *tree.Tree {
+	if r, ok := s.(*received); ok {
+		return r.tree
+	}
+	t, _ := s.(*tree.Tree)
+	return t
+}
+
+// leadersSnapshot is a logwalk.FromLeader.
+type leadersSnapshot struct {
+	storage.Snapshotter
+	epochEnds []int64
+}
+
+func (s leadersSnapshot) EpochEnds() []int64 { return s.epochEnds }
 
 // MembersIn implements [quorum.Machine].
 func (p *Pipeline) MembersIn(s quorum.Staged) string {
-	if t, ok := s.(*tree.Tree); ok {
+	if t := treeIn(s); t != nil {
 		if n, ok := t.Get(tree.ConfigPath); ok {
 			return string(n.SharedData())
 		}

@@ -172,6 +172,9 @@ func (p *Peer) send(out *zab.Packet) {
 	}
 	if out.Kind == zab.Snap {
 		item.snapshot = p.takeSnapshot()
+		if ends, ok := p.history.(epochEnder); ok && l.ownLearner {
+			item.ends = ends
+		}
 		l.sending.Store(true)
 	}
 	p.queue(l, item)

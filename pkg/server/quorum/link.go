@@ -51,7 +51,8 @@ type link struct {
 	sampled time.Time // when loss took its last sample
 	heard   time.Time // when bytes were last seen to arrive
 
-	ownLeader bool // it leads to a leader that is known to run zkctl; likewise
+	ownLeader  bool // it leads to a leader that is known to run zkctl; likewise
+	ownLearner bool // the same for a learner
 
 	questions questions // likewise
 
@@ -196,6 +197,7 @@ type outItem struct {
 	counted  int                   // bytes that count against the limit
 	snapshot <-chan snapshotResult // follows a SNAP packet
 	catchUp  *catchUp              // how the log can replace the snapshot, or nil
+	ends     epochEnder            // for the data of a SNAP packet, or nil
 }
 
 type snapshotResult struct {
@@ -412,6 +414,9 @@ func (l *link) writeItem(ctx context.Context, w *bufio.Writer, item outItem, scr
 	}
 	// w keeps its first error, and passes large data on without a copy.
 	p := &item.packet
+	if item.ends != nil {
+		p.data = appendEpochEnds(nil, item.ends.EpochEnds())
+	}
 	scratch = p.appendHead(scratch)
 	_, _ = w.Write(scratch)
 	_, _ = w.Write(p.data)

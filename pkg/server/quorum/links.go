@@ -34,6 +34,7 @@ func (p *Peer) startLink(l *link, first ...zab.Packet) {
 	p.running.Go(func() { ended(l.write(p.ctx)) })
 	p.running.Go(func() { ended(p.read(l, limit)) })
 	for _, in := range first {
+		l.ownLearner = in.Sender != nil
 		p.step(l, &in)
 	}
 }

@@ -73,6 +73,9 @@ func (r *linkReader) passRebase(in packet) (open bool, err error) {
 	} else if with.staged, err = r.l.readSnapshot(r.p.machine); err != nil {
 		return false, err
 	}
+	if staged, ok := with.staged.(epochEndsTaker); ok {
+		staged.TakeEpochEnds(epochEndsIn(in.data))
+	}
 	r.burst.packets, r.burst.with = append(r.burst.packets, in), with
 	return r.pass(), nil
 }

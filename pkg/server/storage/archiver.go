@@ -101,7 +101,7 @@ func (k *archiver) begin() error {
 	} else if !notExist(err) {
 		return err
 	}
-	if k.in.verb == verbTruncate {
+	if k.in.verb == verbTruncate || k.in.keep != 0 {
 		return k.linkBase()
 	}
 	return nil
@@ -109,10 +109,7 @@ func (k *archiver) begin() error {
 
 // replacedInfo describes the data that an intent replaces.
 func (s *Store) replacedInfo(in intent) ReplacedInfo {
-	a := ReplacedInfo{Why: in.reason(), Last: in.last}
-	if in.verb == verbTruncate {
-		a.After = in.zxid
-	}
+	a := ReplacedInfo{Why: in.reason(), Last: in.last, After: in.kept()}
 	a.Epochs.Accepted, _ = ReadEpoch(s.fs, filepath.Join(s.snapDir, acceptedName))
 	a.Epochs.Current, _ = ReadEpoch(s.fs, filepath.Join(s.snapDir, currentName))
 	return a
@@ -125,8 +122,8 @@ func (k *archiver) linkBase() error {
 		return err
 	}
 	base := k.in.base
-	if base == nil { // after an interruption
-		base = k.s.newestValid(snaps, k.in.zxid)
+	if base == nil { // after an interruption, or for an installation
+		base = k.s.newestValid(snaps, k.in.kept())
 	}
 	if base.Name != "" {
 		if err := k.link(filepath.Join(k.s.snapDir, base.Name)); err != nil {
@@ -134,7 +131,7 @@ func (k *archiver) linkBase() error {
 		}
 	}
 	for _, f := range filesFrom(logs, base.Zxid) {
-		if f.Zxid > k.in.zxid {
+		if f.Zxid > k.in.kept() {
 			break
 		}
 		if err := k.link(filepath.Join(k.s.logDir, f.Name)); err != nil {
@@ -215,7 +212,7 @@ func (k *archiver) saveCut(l *LogReader, from, zxid int64) (done bool, err error
 	shared, err := k.hasOtherLinks(l.path)
 	if err == nil && shared {
 		if err = k.sync(); err == nil {
-			done, err = k.replaceLog(l.path, k.in.zxid)
+			done, err = k.replaceLog(l.path, k.in.kept())
 		}
 	}
 	if done || err != nil {

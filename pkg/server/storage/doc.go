@@ -58,7 +58,8 @@
 //
 // A truncation and an installation delete nothing. They move the files that they replace to a
 // directory beside version-2, and add hard links to the files that lead up to them; [Store.Restore]
-// brings them back. They delete files only if the disk is full, and then log which.
+// brings them back. They delete files only if the disk is full, and then log which. What a leader's snapshot
+// shows to be committed is not replaced: it stays until it is purged.
 //
 // After a failed write or sync the Store refuses further work ([ErrFailed]), because the contents
 // of the disk are unknown after a failed fsync.

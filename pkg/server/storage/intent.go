@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -25,6 +26,9 @@ import (
 // used the directory since, and the intent is obsolete. Last is the end of the history, and to is
 // the directory for the replaced files (see [replaced.Name]). Both are missing if there was no
 // history yet, and in the intents of older releases, which deleted the files.
+//
+// An installation may keep the committed part of the files. That is not in the line, so that earlier releases can read
+// it, but in the description in to, which is written before the first file is changed.
 type intent struct {
 	verb              string
 	zxid, limit, last int64
@@ -32,6 +36,15 @@ type intent struct {
 	member            bool // see Restore
 
 	base *NamedFile // the newest snapshot up to zxid; not part of the file
+	keep int64      // an installation keeps the history up to it, or none with 0; not part of the file
+}
+
+// kept returns the zxid up to which the former history stays.
+func (in intent) kept() int64 {
+	if in.verb == verbTruncate {
+		return in.zxid
+	}
+	return in.keep
 }
 
 func (in intent) String() string {
@@ -174,6 +187,15 @@ func (s *Store) resumeIntent() error {
 		}
 		if err != nil {
 			return err
+		}
+	}
+	for _, dir := range s.dirs() {
+		about, _, err := ReadReplacedInfo(s.fs, replacedDir(dir, in.to))
+		if err != nil && !errors.Is(err, ErrCorrupt) {
+			return err
+		}
+		if in.verb == verbInstall {
+			in.keep = max(in.keep, about.After)
 		}
 	}
 	return s.execute(&archiver{s: s, in: in, mustKeep: in.from != "", resumed: true})

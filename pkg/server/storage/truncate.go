@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -55,10 +56,10 @@ func (s *Store) Truncate(zxid int64) error {
 	return nil
 }
 
-// Install makes a snapshot from the leader the only file of this server's history. It is durable,
-// and the next Append continues after its zxid in a new file. All former files are set aside (see
-// [replaced.Name]). After a crash either the old or the new state exists. Recover is not needed
-// afterwards.
+// Install makes a snapshot the base of this server's history. It is durable, and the next Append
+// continues after its zxid in a new file. The former files are set aside (see [replaced.Name]). If the
+// snapshot is from a leader with the same history, their committed part stays, and the logs have a gap
+// after it. After a crash either the old or the new state exists. Recover is not needed afterwards.
 func (s *Store) Install(snap Snapshotter, digest *uint64) error {
 	if err := s.usable(); err != nil {
 		return err
@@ -70,24 +71,51 @@ func (s *Store) Install(snap Snapshotter, digest *uint64) error {
 	s.snapshots.Lock()
 	defer s.snapshots.Unlock()
 	s.watch.suspend()
-	in, err := s.beginIntent(intent{verb: verbInstall, zxid: snap.Zxid()})
-	if err != nil {
-		return s.fail(err)
-	}
-	s.clearLastSnapshot()
-	k := &archiver{s: s, in: in}
-	if err = k.linkSnapshots(); err == nil {
-		_, err = s.putSnapshot(snap, digest, s.generation.Load())
-	}
-	if err == nil {
-		err = s.execute(k)
-	}
-	if err != nil {
+	if err := s.install(snap, digest); err != nil {
 		return s.fail(fmt.Errorf("install snapshot: %w", err))
 	}
 	s.last, s.recovered, s.sinceRoll = snap.Zxid(), true, LogVolume{}
 	s.base.Store(snap.Zxid())
 	return s.watchHistory(s.Stats().LastSnapshot)
+}
+
+func (s *Store) install(snap Snapshotter, digest *uint64) error {
+	keep := s.committedBefore(snap)
+	if keep != 0 && keep == s.last { // no file changes, so there is no intent
+		s.clearLastSnapshot()
+		if _, err := s.putSnapshot(snap, digest, s.generation.Load()); err != nil {
+			return err
+		}
+		return s.writeReached(snap.Zxid(), 0)
+	}
+	in, err := s.beginIntent(intent{verb: verbInstall, zxid: snap.Zxid(), keep: keep})
+	if err != nil {
+		return err
+	}
+	s.clearLastSnapshot()
+	k := &archiver{s: s, in: in}
+	if err := k.linkSnapshots(); err != nil {
+		return err
+	}
+	if _, err := s.putSnapshot(snap, digest, s.generation.Load()); err != nil {
+		return err
+	}
+	return s.execute(k)
+}
+
+// committedBefore returns the zxid up to which the files are known to be a part of the history in a snapshot, or 0.
+// Only the number of the history shows that equal zxids mean equal transactions, and Apache's leaders send none.
+func (s *Store) committedBefore(snap Snapshotter) int64 {
+	sent, fromLeader := snap.(logwalk.FromLeader)
+	o := s.origin
+	same := o.Database != 0 && o.Database != math.MaxUint64 && o.Proposed == 0 && !o.Alone
+	if !fromLeader || !same || !s.o.Member || s.rejoin || s.last >= snap.Zxid() {
+		return 0
+	}
+	if epochOf(s.last) != epochOf(snap.Zxid()) && int32(s.last) == 0 { // nothing shows that this epoch had a quorum
+		return 0
+	}
+	return max(logwalk.Committed(s.last, snap.Zxid(), sent.EpochEnds()), 0)
 }
 
 func (s *Store) clearLastSnapshot() {
@@ -185,16 +213,17 @@ func (c *chain) record(zxid int64) error {
 	return nil
 }
 
-// cut sets aside every snapshot and every record after the intent's zxid. An installation leaves
-// only its snapshot. It can be repeated after an interruption at any point.
+// cut sets aside every snapshot and every record that the intent does not keep. An installation leaves
+// its snapshot too. It can be repeated after an interruption at any point.
 func (s *Store) cut(k *archiver) error {
-	zxid, all := k.in.zxid, k.in.verb == verbInstall
+	zxid, installs := k.in.kept(), k.in.verb == verbInstall
+	all := installs && zxid == 0
 	snaps, logs, err := s.list()
 	if err != nil {
 		return err
 	}
 	for _, f := range slices.Backward(snaps) {
-		if f.Zxid > zxid || all && f.Zxid != zxid {
+		if (f.Zxid > zxid || all) && (!installs || f.Zxid != k.in.zxid) {
 			if err := k.move(filepath.Join(s.snapDir, f.Name)); err != nil {
 				return err
 			}
@@ -227,7 +256,7 @@ func (s *Store) cut(k *archiver) error {
 	return nil
 }
 
-// cutFile shortens a log file to the records up to the intent's zxid. clean is true if the file has
+// cutFile shortens a log file to the records that the intent keeps. clean is true if the file has
 // such records and nothing else.
 func (s *Store) cutFile(k *archiver, path string) (clean bool, err error) {
 	l, err := openLog(s.fs, path)
@@ -247,8 +276,8 @@ func (s *Store) cutFile(k *archiver, path string) (clean bool, err error) {
 			}
 			break
 		}
-		if err != nil || at > k.in.zxid {
-			if done, err := k.saveCut(l, end, max(at, k.in.zxid+1)); done || err != nil {
+		if err != nil || at > k.in.kept() {
+			if done, err := k.saveCut(l, end, max(at, k.in.kept()+1)); done || err != nil {
 				return false, err
 			}
 			break

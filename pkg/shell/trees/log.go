@@ -151,7 +151,7 @@ func runLog(ctx context.Context, s *command.Session, a command.Args, root string
 	if err := out.end(err); err != nil {
 		return err
 	}
-	reportRange(s, a, root, read, table.changes)
+	reportRange(s, a, root, read, cutAt(since, read), table.changes)
 	advice := io.Writer(out)
 	if s.JSON {
 		advice = s.Err
@@ -185,7 +185,7 @@ func cutAt(since past.Point, read past.Range) cutoff {
 }
 
 // reportRange says which part of the history was read.
-func reportRange(s *command.Session, a command.Args, root string, read past.Range, changes int) {
+func reportRange(s *command.Session, a command.Args, root string, read past.Range, cut cutoff, changes int) {
 	s.Warn(read.Until.Notes)
 	what := "1 change"
 	switch {
@@ -200,5 +200,9 @@ func reportRange(s *command.Session, a command.Args, root string, read past.Rang
 	if read.Since.Zxid == 0 {
 		start = "from the beginning"
 	}
-	fmt.Fprintf(s.Err, "%s %s up to %s, from %s\n", what, start, command.Describe(read.Until), plaintext.Of(read.Until.From))
+	unknown := ""
+	if changes == 0 && cut.byFiles {
+		unknown = "; there may have been earlier ones, which the files do not have"
+	}
+	fmt.Fprintf(s.Err, "%s %s up to %s, from %s%s\n", what, start, command.Describe(read.Until), plaintext.Of(read.Until.From), unknown)
 }
