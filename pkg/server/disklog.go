@@ -13,7 +13,8 @@ import (
 type diskLog struct {
 	store    *storage.Store
 	pipeline *pipeline.Pipeline
-	maxSize  int64 // of a log file in bytes, 0 for any (txnLogSizeLimitInKb)
+	maxSize  int64                                       // of a log file in bytes, 0 for any (txnLogSizeLimitInKb)
+	joins    func(epoch int64, write func() error) error // see Server.joins; may be nil
 	// recent are the records of the last Append, and those before it that may not be applied yet.
 	// If the log is deleted, they are not anywhere else.
 	recent   []storage.Record
@@ -64,4 +65,10 @@ func (l *diskLog) unapplied() []zab.Proposal {
 func (l *diskLog) Sync() error { return l.store.Sync() }
 
 // WriteEpochs implements [quorum.Log].
-func (l *diskLog) WriteEpochs(e zab.Epochs) error { return l.store.WriteEpochs(storage.Epochs(e)) }
+func (l *diskLog) WriteEpochs(e zab.Epochs) error {
+	write := func() error { return l.store.WriteEpochs(storage.Epochs(e)) }
+	if l.joins == nil {
+		return write()
+	}
+	return l.joins(e.Accepted, write)
+}

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +29,7 @@ type recoveries struct {
 	receiver *notice.Receiver // nil for a standalone server
 	wake     chan struct{}    // a term has begun
 	givenUp  context.Context  // ends when this server is given up
+	history  func() uint64    // returns the number of this server's
 	ensemble atomic.Pointer[string]
 }
 
@@ -35,16 +38,24 @@ func (s *Server) newRecoveries(r *storage.Recovered) *recoveries {
 	givenUp, stop := context.WithCancel(context.Background())
 	rs := &recoveries{wake: make(chan struct{}, 1), givenUp: givenUp}
 	history, dataDir := r.Origin.Database, s.cfg.DataDir
-	identity := func() notice.Identity {
-		id := notice.Identity{Ensemble: rs.ensembleID(dataDir), History: history}
+	rs.history = func() uint64 {
 		if p := s.parts.Load(); p != nil && p.peer != nil {
-			id.History = p.peer.Status().Origin.Database
+			return p.peer.Status().Origin.Database
 		}
-		return id
+		return history
+	}
+	identity := func() notice.Identity {
+		return notice.Identity{Ensemble: rs.ensembleID(dataDir), History: rs.history()}
+	}
+	machine, loaded := s.pipeline, r.LastZxid
+	zxid := func() int64 {
+		applied, _ := machine.Applied()
+		return cmp.Or(applied, loaded)
 	}
 	outages := notice.LoadOutages(filepath.Join(s.cfg.DataDir, storage.VersionDir, notice.OutagesName), r.Epochs.Current)
-	receiver := &notice.Receiver{ID: int(s.cfg.MyID), Identity: identity, Outages: outages, Conditions: s.conditions, Stop: stop}
+	receiver := &notice.Receiver{ID: int(s.cfg.MyID), Identity: identity, Zxid: zxid, Outages: outages, Conditions: s.conditions, Stop: stop}
 	if s.cfg.Distributed() {
+		_ = outages.TakeRevocation() // keepOutages tries again, and reports the error
 		if rs.receiver = receiver; outages.GivenUp(history) {
 			stop()
 		}
@@ -53,7 +64,7 @@ func (s *Server) newRecoveries(r *storage.Recovered) *recoveries {
 	if err != nil {
 		s.log.Warn("the servers that zkctl recover has given up are not told so", "err", err)
 	} else if len(file.GivenUp) > 0 {
-		rs.sender = &notice.Sender{Entries: file.GivenUp, Identity: identity, Members: func() []config.Server { return s.members().Servers }, Conditions: s.conditions}
+		rs.sender = &notice.Sender{Entries: file.GivenUp, Identity: identity, Zxid: zxid, Members: func() []config.Server { return s.members().Servers }, Conditions: s.conditions}
 	}
 	if !s.cfg.Distributed() {
 		rs.listen = file.Listen
@@ -101,6 +112,18 @@ func (rs *recoveries) termBegan() {
 	}
 }
 
+// joins records an epoch that this member accepts, while write makes it durable. If the server ends before it serves in that
+// epoch, its next start then still knows since when it has not served.
+func (s *Server) joins(epoch int64, write func() error) error {
+	var saved sync.WaitGroup
+	defer saved.Wait()
+	if rs := s.recoveries; rs.receiver != nil && rs.ensembleID(s.cfg.DataDir) != "" {
+		rs.receiver.Outages.Joins(epoch)
+		saved.Go(func() { _ = rs.receiver.Outages.Save(false) }) // keepOutages tries again, and reports the error
+	}
+	return write()
+}
+
 // keepOutages records when this member serves, until ctx ends.
 func (s *Server) keepOutages(ctx context.Context) error {
 	rs := s.recoveries
@@ -120,7 +143,7 @@ func (s *Server) keepOutages(ctx context.Context) error {
 		if rs.receiver.Expire(now); rs.ensembleID(s.cfg.DataDir) == "" {
 			continue
 		}
-		err := rs.receiver.Outages.Save(ctx.Err() != nil)
+		err := errors.Join(rs.receiver.Outages.TakeRevocation(), rs.receiver.Outages.Save(ctx.Err() != nil))
 		if err != nil && !failed {
 			s.log.Warn("cannot record when this server has served", "err", err)
 		}
@@ -150,7 +173,11 @@ func (s *Server) sendNotices(ctx context.Context) error {
 	return nil
 }
 
+// noticeFor is called for each vote that arrives.
 func (rs *recoveries) noticeFor(sid zab.Sid, history uint64) []byte {
+	if r := rs.receiver; r != nil && sid >= 0 && history != 0 && history == rs.history() {
+		r.Outages.Heard(int(sid), time.Now())
+	}
 	if n, givenUp := rs.sender.For(int(sid), history); givenUp {
 		return notice.Frame(n)
 	}
@@ -168,12 +195,25 @@ func (rs *recoveries) hear(frame []byte, from string) (answer []byte, isNotice b
 	return answer, true
 }
 
-// stayGivenUp waits until ctx ends. The process stays, because its unit would start it again, and so that it can tell why it
-// does not serve. The consensus has ended.
+// errRevoked ends the run of a server that is no longer given up.
+var errRevoked = errors.New("the recovery was revoked")
+
+// stayGivenUp waits until ctx ends or an operator revokes the recovery. The process stays, because its unit would start it
+// again, and so that it can tell why it does not serve. The consensus has ended.
 func (s *Server) stayGivenUp(ctx context.Context) error {
+	history := s.recoveries.history()
 	s.parts.Store(nil)
 	s.conditions.Set(condition.GivenUp, "zkctl recover has given this server up, and the ensemble has gone on without it. It keeps its data, and no longer serves",
-		"take its address out of the clients' settings, and use the current inventory; to use the host or its data again, see docs/disasters.md, If the lost hosts return")
-	<-ctx.Done()
-	return nil
+		"take its address out of the clients' settings, and use the current inventory. If that recovery was a rehearsal or a mistake: zkctl recover --revoke -i INVENTORY. "+
+			"To use the host again, see docs/disasters.md, If the lost hosts return")
+	for s.recoveries.receiver.Outages.GivenUp(history) {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-periodic.After(notice.LookEvery):
+		}
+	}
+	s.log.Warn("an operator has revoked the recovery that gave this server up; it starts again from its files")
+	s.conditions.Clear(condition.GivenUp)
+	return errRevoked
 }

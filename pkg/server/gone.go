@@ -110,6 +110,7 @@ func (s *Server) keepTree(ctx context.Context, gone *storage.GoneError) error {
 		}
 		began := time.Now()
 		if !errors.As(s.store.Check(), &gone) && s.store.Intact() {
+			s.log.Info("the files are back; starting again from them")
 			return errFilesBack
 		}
 		pause = max(s.cfg.TickTime, 10*time.Since(began)) // these checks may have read large files
@@ -127,10 +128,9 @@ func (s *Server) reportGone(gone *storage.GoneError, zxid int64) {
 	s.conditions.SetCaused(condition.FilesGone, cause, fmt.Sprintf("%v; the server has stopped serving, and keeps its data up to 0x%x in memory", gone, zxid), do)
 }
 
-// restartFromFiles prepares the next iteration of Run after the files have come back. The store is
+// restartFromFiles prepares the next iteration of Run, which loads the files again. The store is
 // closed.
 func (s *Server) restartFromFiles() (err error) {
-	s.log.Info("the files are back; starting again from them")
 	s.conditions.Clear(condition.FilesGone)
 	s.updateConfig()
 	s.fronts, s.httpPorts, s.peer = nil, nil, nil

@@ -190,7 +190,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		switch {
 		case errors.As(err, &differs):
 			err = s.restartWithoutHistory(differs)
-		case errors.Is(err, errFilesBack):
+		case errors.Is(err, errFilesBack), errors.Is(err, errRevoked):
 			err = s.restartFromFiles()
 		default:
 			return err
@@ -246,7 +246,8 @@ func (s *Server) run(ctx context.Context) error {
 			return err
 		}
 	}
-	s.pipeline, s.recoveries = pipeline.New(c, s.store, recovered), s.newRecoveries(recovered)
+	s.pipeline = pipeline.New(c, s.store, recovered)
+	s.recoveries = s.newRecoveries(recovered)
 	if err := s.newConsensus(recovered); err != nil {
 		return err
 	}

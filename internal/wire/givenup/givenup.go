@@ -42,6 +42,8 @@ type Entry struct {
 	Ensemble string    `json:"ensemble"`
 	History  uint64    `json:"history,string"` // the number from before the recovery
 	At       time.Time `json:"at"`             // by the clock of the host that has the file
+	// Source is the id of the server whose data the recovery took. It was stopped before At. 0.5.0 does not record it.
+	Source *int `json:"source,omitempty"`
 }
 
 // File is the content of [FileName].

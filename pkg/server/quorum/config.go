@@ -81,7 +81,7 @@ type Config struct {
 	// HoldsClients is that of [zab.Config].
 	HoldsClients func() bool
 
-	// NoticeFor returns a message for a server whose vote is refused, or nil if no recovery has given it up. HearNotice handles a
+	// NoticeFor is called for each vote. It returns a message for its sender, or nil if no recovery has given it up. HearNotice handles a
 	// message if it is such a notice, and may return an answer. Both may be nil.
 	NoticeFor  func(sid zab.Sid, history uint64) []byte
 	HearNotice func(message []byte, from string) (answer []byte, isNotice bool)

@@ -52,11 +52,11 @@ func (p *Peer) screen(n zab.Packet) verdict {
 
 // refuse answers a notification and returns an error if its sender is not accepted.
 func (e *election) refuse(p zab.Packet, conn net.Conn) error {
+	e.notify(p.From, p.Database, conn) // first, because the answer makes that server close the connection
 	v := e.screen(p)
 	if v.err == nil {
 		return nil
 	}
-	e.notify(p.From, p.Database, conn) // first, because the answer makes that server close the connection
 	if v.answer != nil {
 		e.writeFrame(conn, appendNotification(nil, *v.answer, withVersion(v.answer.Members)))
 	}

@@ -2,8 +2,9 @@
 //
 // A server of the recovered ensemble has a [Sender], and each member has a [Receiver]. Notices travel over the election port, after
 // the same TLS handshake and login as votes. A server obeys only if it has the ensemble id and the history that the notice names,
-// and if its [Outages] show that it did not serve when the recovery was made. Otherwise the recovery may have been a rehearsal on
-// a copy, and both sides only report that there are two histories.
+// and if its [Outages] show that it did not serve when the recovery was made, and that the source of the recovery has not voted
+// with the old history since. Otherwise the recovery may have been a rehearsal on a copy, and both sides only report that there are
+// two histories. They do so too after an operator has revoked the recovery.
 package notice
 
 import (
@@ -20,6 +21,9 @@ type Notice struct {
 	Age      time.Duration `json:"age"`  // of the recovery; the two hosts need not have the same time
 	Stop     bool          `json:"stop"` // as far as the sender knows, no server has served meanwhile
 	Asks     bool          `json:"asks"` // the sender waits for an [Answer]
+
+	Source *int  `json:"source,omitempty"`     // see givenup.Entry
+	Zxid   int64 `json:"zxid,string,omitzero"` // the sender's last one
 }
 
 // An Answer is what a [Sender] has learned about a server.
@@ -30,7 +34,7 @@ const (
 	Silent   Answer = iota // it cannot be reached, or has no leader and knows no notices
 	Stranger               // it has another ensemble id or history
 	WasDown                // it did not serve when the recovery was made
-	Served                 // it did, or cannot tell
+	Served                 // it did, cannot tell, or has another reason to go on
 	Ignores                // it has the old history and a leader, and its release knows no notices
 )
 

@@ -2,6 +2,7 @@ package notice
 
 import (
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -32,9 +33,38 @@ func servedUntil(t *testing.T, end int, epoch int64) *Outages {
 	return LoadOutages(path, epoch)
 }
 
+func lastZxid() int64 { return 1<<32 | 9 }
+
+// reloaded returns the outages after a change and another restart.
+func reloaded(t *testing.T, epoch int64, change func(*Outages)) *Outages {
+	t.Helper()
+	o := servedUntil(t, 10, 1)
+	change(o)
+	testutil.Must(t, errors.Join(o.TakeRevocation(), o.Save(true)))
+	return LoadOutages(o.path, epoch)
+}
+
+func joined(o *Outages) { o.Joins(3) }
+
+func heardSource(at int) func(*Outages) {
+	return func(o *Outages) {
+		o.Heard(1, minute(at))
+		o.Joins(2)
+	}
+}
+
+func revoked(t *testing.T, at int) func(*Outages) {
+	t.Helper()
+	return func(o *Outages) {
+		o.GiveUp(7, givenup.Stop{})
+		file := testutil.WriteFile(t, filepath.Join(filepath.Dir(o.path), givenup.RevokeName), "", 0o600)
+		testutil.Must(t, os.Chtimes(file, minute(at), minute(at)))
+	}
+}
+
 func TestHear(t *testing.T) {
 	recovered := func(at int) Notice {
-		return Notice{Ensemble: "e", History: 7, ID: 2, Age: minute(30).Sub(minute(at)), Stop: true}
+		return Notice{Ensemble: "e", History: 7, ID: 2, Age: minute(30).Sub(minute(at)), Stop: true, Source: new(1)}
 	}
 	with := func(edit func(*Notice)) Notice { n := recovered(15); edit(&n); return n }
 	servesAgain := servedUntil(t, 10, 1)
@@ -51,13 +81,20 @@ func TestHear(t *testing.T) {
 		"it is only asked":          {servedUntil(t, 10, 1), with(func(n *Notice) { n.Stop = false }), WasDown, false},
 		"a rehearsal":               {servedUntil(t, 20, 1), recovered(15), Served, false},
 		"an earlier release served": {servedUntil(t, 10, 2), recovered(15), Served, false},
+		"lost while it joined":      {reloaded(t, 3, joined), recovered(15), WasDown, true},
+		"lost in a second election": {reloaded(t, 2, joined), recovered(15), WasDown, true},
+		"then an earlier release":   {reloaded(t, 4, joined), recovered(15), Served, false},
+		"the source voted before":   {reloaded(t, 1, heardSource(14)), recovered(15), WasDown, true},
+		"the source voted since":    {reloaded(t, 1, heardSource(16)), recovered(15), Served, false},
+		"revoked":                   {reloaded(t, 1, revoked(t, 20)), recovered(15), Served, false},
+		"an earlier one is revoked": {reloaded(t, 1, revoked(t, 12)), recovered(15), WasDown, true},
 		"no record":                 {LoadOutages(filepath.Join(t.TempDir(), OutagesName), 1), recovered(15), Served, false},
 		"another ensemble":          {servedUntil(t, 10, 1), with(func(n *Notice) { n.Ensemble = "f" }), Stranger, false},
 		"it has the recovered data": {servedUntil(t, 10, 1), with(func(n *Notice) { n.History = 6 }), Stranger, false},
 		"another server's address":  {servedUntil(t, 10, 1), with(func(n *Notice) { n.ID = 3 }), Stranger, false},
 	} {
 		stopped := false
-		r := &Receiver{ID: 2, Identity: func() Identity { return Identity{"e", 7} }, Outages: c.outages, Conditions: conditions(), Stop: func() { stopped = true }}
+		r := &Receiver{ID: 2, Identity: func() Identity { return Identity{"e", 7} }, Zxid: lastZxid, Outages: c.outages, Conditions: conditions(), Stop: func() { stopped = true }}
 		n, _ := Parse[Notice](Frame(c.notice))
 		got := r.Hear(n, "zk1", minute(30))
 		_, conflict := r.Conditions.Get(condition.TwoHistories)
@@ -108,7 +145,7 @@ func TestRound(t *testing.T) {
 		"the recovery has not begun": {WasDown, WasDown, 7, "", "", ""},
 		"one is a member again":      {Served, WasDown, 8, "zk2", "zk3:3888 ", ""},
 	} {
-		s := &Sender{Entries: file.GivenUp, Conditions: conditions(), Identity: func() Identity { return Identity{"e", c.history} },
+		s := &Sender{Entries: file.GivenUp, Conditions: conditions(), Zxid: lastZxid, Identity: func() Identity { return Identity{"e", c.history} },
 			Members: func() []config.Server {
 				return []config.Server{{Addresses: []config.Address{{Host: c.member, ElectionPort: 3888}}}}
 			}}

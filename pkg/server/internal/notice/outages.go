@@ -3,16 +3,21 @@ package notice
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"io/fs"
+	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // OutagesName is the file in version-2 that keeps the [Outages]. Its modification time says when the server last served.
-const OutagesName = "zkctl.served"
+const OutagesName = givenup.ServedName
 
 const (
 	// LookEvery is how often a server that serves must call [Outages.Serves].
@@ -21,12 +26,16 @@ const (
 	shortest   = 3 * LookEvery // a shorter pause within one process is no outage
 	touchEvery = 5 * time.Second
 	mostKept   = 32 // the longest ones
+	mostHeard  = 256
+	clockError = time.Second // of the time of a recovery
 )
 
 // Outages are the times in which a member did not serve. They are safe for concurrent use.
 type Outages struct {
-	path    string
-	touched time.Time // belongs to the caller of Save
+	path string
+
+	saving  sync.Mutex // held while the file is written
+	touched time.Time  // guarded by it
 
 	mu      sync.Mutex
 	state   outagesFile
@@ -39,7 +48,12 @@ type Outages struct {
 type outagesFile struct {
 	Epoch   int64    `json:"epoch"` // in which it last served
 	Outages []outage `json:"outages"`
-	GivenUp uint64   `json:"givenUp,string,omitempty"` // the number of the history that a recovery has given up
+	givenup.State
+
+	// Joins is the last epoch that this release has accepted. It may have become the current one before the server served in it.
+	Joins   int64             `json:"joins,omitzero"`
+	Heard   map[int]time.Time `json:"heard,omitempty"`  // when each member last voted with the history of this one
+	Revoked time.Time         `json:"revoked,omitzero"` // an operator has revoked the recoveries before then
 }
 
 type outage struct {
@@ -47,7 +61,7 @@ type outage struct {
 	To   time.Time `json:"to"`
 }
 
-// LoadOutages reads a file. If it cannot be read, no outage is known. If the server has another epoch than the file, an earlier
+// LoadOutages reads a file. If it cannot be read, no outage is known. If the server has an epoch that the file does not know, an earlier
 // release has served in between, and it is unknown for how long.
 func LoadOutages(path string, epoch int64) *Outages {
 	o := &Outages{path: path, earlier: true}
@@ -55,7 +69,7 @@ func LoadOutages(path string, epoch int64) *Outages {
 	info, errStat := os.Stat(path)
 	if cmp.Or(errRead, errStat) != nil || json.Unmarshal(text, &o.state) != nil {
 		o.state = outagesFile{}
-	} else if o.state.Epoch == epoch {
+	} else if o.state.Epoch <= epoch && epoch <= max(o.state.Epoch, o.state.Joins) {
 		o.last = info.ModTime()
 	}
 	return o
@@ -74,6 +88,33 @@ func (o *Outages) Serves(now time.Time, epoch int64) {
 	o.state.Epoch, o.last, o.earlier = epoch, now, false
 }
 
+// Joins notes that the server has accepted an epoch. Save it before that becomes the current one.
+func (o *Outages) Joins(epoch int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.changed = o.changed || epoch != o.state.Joins
+	o.state.Joins = epoch
+}
+
+// Heard notes that a member has voted with the history of this one. The file gets that with the next change.
+func (o *Outages) Heard(id int, now time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if _, known := o.state.Heard[id]; !known && len(o.state.Heard) >= mostHeard {
+		return
+	}
+	heard := map[int]time.Time{} // Save may be reading the former one
+	maps.Copy(heard, o.state.Heard)
+	heard[id], o.state.Heard = now, heard
+}
+
+// HeardAfter reports whether a member has voted with the history of this one after a time.
+func (o *Outages) HeardAfter(id int, at time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.state.Heard[id].After(at.Add(clockError))
+}
+
 // lasts reports whether an outage is going on. The caller holds mu.
 func (o *Outages) lasts(now time.Time) bool {
 	return !o.last.IsZero() && (o.earlier || now.Sub(o.last) > shortest)
@@ -87,10 +128,36 @@ func (o *Outages) Cover(at, now time.Time) bool {
 }
 
 // GiveUp notes that a history was given up. The note means nothing for another history, so a rejoin or a restore ends it.
-func (o *Outages) GiveUp(history uint64) {
+func (o *Outages) GiveUp(history uint64, stop givenup.Stop) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.state.GivenUp, o.changed = history, true
+	o.state.State, o.changed = givenup.State{GivenUp: history, Stop: stop}, true
+}
+
+// TakeRevocation obeys and removes the file [givenup.RevokeName], if there is one.
+func (o *Outages) TakeRevocation() error {
+	file := filepath.Join(filepath.Dir(o.path), givenup.RevokeName)
+	info, err := os.Stat(file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	o.mu.Lock()
+	o.state.State, o.state.Revoked, o.changed = givenup.State{}, info.ModTime(), true
+	o.mu.Unlock()
+	if err := o.Save(false); err != nil {
+		return err
+	}
+	return os.Remove(file)
+}
+
+// Revoked reports whether an operator has revoked a recovery that was made at a time.
+func (o *Outages) Revoked(recovered time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return recovered.Before(o.state.Revoked)
 }
 
 // GivenUp reports whether a history was given up.
@@ -100,8 +167,10 @@ func (o *Outages) GivenUp(history uint64) bool {
 	return history != 0 && o.state.GivenUp == history
 }
 
-// Save brings the file up to date. Unless it is the last call, the time may lag by some seconds. Only one goroutine may call it.
+// Save brings the file up to date. Unless it is the last call, the time may lag by some seconds.
 func (o *Outages) Save(final bool) error {
+	o.saving.Lock()
+	defer o.saving.Unlock()
 	o.mu.Lock()
 	state, last, changed := o.state, o.last, o.changed
 	o.changed = false

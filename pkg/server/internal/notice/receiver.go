@@ -1,9 +1,11 @@
 package notice
 
 import (
+	"fmt"
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -17,9 +19,10 @@ type Identity struct {
 type Receiver struct {
 	ID         int
 	Identity   func() Identity
+	Zxid       func() int64 // its last one
 	Outages    *Outages
 	Conditions *condition.Registry
-	Stop       func() // ends the service for good
+	Stop       func() // ends the service until an operator revokes the recovery
 
 	heard atomic.Pointer[time.Time] // the last notice that it did not obey
 }
@@ -29,17 +32,31 @@ func (r *Receiver) Hear(n Notice, from string, now time.Time) Answer {
 	if n.Ensemble == "" || n.History == 0 || n.ID != r.ID || r.Identity() != (Identity{n.Ensemble, n.History}) {
 		return Stranger
 	}
-	if !r.Outages.Cover(now.Add(-n.Age), now) {
+	recovered := now.Add(-n.Age)
+	if why := r.doubt(n, recovered, now); why != "" {
 		r.heard.Store(&now)
 		r.Conditions.Set(condition.TwoHistories, "the server at "+from+" has data of this ensemble from a zkctl recover that gave this server up. "+
-			"This one may have been serving at that time, so it goes on", twoHistoriesAdvice)
+			why+", so it goes on", twoHistoriesAdvice)
 		return Served
 	}
 	if n.Stop {
-		r.Outages.GiveUp(n.History)
+		r.Outages.GiveUp(n.History, givenup.Stop{At: now.UTC(), Recovered: recovered.UTC(), By: from, Theirs: n.Zxid, Own: r.Zxid()})
 		r.Stop()
 	}
 	return WasDown
+}
+
+// doubt returns why this server must not obey a notice, or "".
+func (r *Receiver) doubt(n Notice, recovered, now time.Time) string {
+	switch {
+	case r.Outages.Revoked(recovered):
+		return "An operator has revoked that recovery for this one"
+	case !r.Outages.Cover(recovered, now):
+		return "This one may have been serving at that time"
+	case n.Source != nil && r.Outages.HeardAfter(*n.Source, recovered):
+		return fmt.Sprintf("Those data are a copy: this one has heard their source, server %d, with the old history since", *n.Source)
+	}
+	return ""
 }
 
 // Expire ends the condition if the notices have ended.

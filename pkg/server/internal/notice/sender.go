@@ -25,6 +25,7 @@ const (
 type Sender struct {
 	Entries    []givenup.Entry
 	Identity   func() Identity
+	Zxid       func() int64 // its last one
 	Members    func() []config.Server
 	Conditions *condition.Registry
 
@@ -50,8 +51,8 @@ func (s *Sender) Servers() []givenup.Server {
 	return lists.Unique(lists.Map(s.due(), func(e givenup.Entry) givenup.Server { return e.Server }))
 }
 
-func noticeOf(e givenup.Entry, stop, asks bool) Notice {
-	return Notice{Ensemble: e.Ensemble, History: e.History, ID: e.ID, Age: time.Since(e.At), Stop: stop, Asks: asks}
+func (s *Sender) noticeOf(e givenup.Entry, stop, asks bool) Notice {
+	return Notice{Ensemble: e.Ensemble, History: e.History, ID: e.ID, Age: time.Since(e.At), Stop: stop, Asks: asks, Source: e.Source, Zxid: s.Zxid()}
 }
 
 // For returns the notice for a server that has sent a vote with this history, and whether it is given up.
@@ -64,7 +65,7 @@ func (s *Sender) For(id int, history uint64) (Notice, bool) {
 		return Notice{}, false
 	}
 	e := lists.First(s.due(), voted)
-	return noticeOf(e, !s.contested.Load(), false), e.History != 0
+	return s.noticeOf(e, !s.contested.Load(), false), e.History != 0
 }
 
 // Run sends notices with ask until ctx ends.
@@ -88,7 +89,7 @@ func (s *Sender) Run(ctx context.Context, ask func(address string, n Notice) Ans
 func (s *Sender) round(ask func(string, Notice) Answer) {
 	due := s.due()
 	answers := make([]Answer, len(due))
-	parallel.Do(due, len(due), func(i int, e givenup.Entry) { answers[i] = ask(e.Address(), noticeOf(e, false, true)) })
+	parallel.Do(due, len(due), func(i int, e givenup.Entry) { answers[i] = ask(e.Address(), s.noticeOf(e, false, true)) })
 	if slices.Contains(answers, Served) {
 		s.contested.Store(true)
 	}
@@ -97,12 +98,12 @@ func (s *Sender) round(ask func(string, Notice) Answer) {
 		why := ""
 		switch {
 		case answers[i] == WasDown && !s.contested.Load():
-			ask(e.Address(), noticeOf(e, true, true)) // the next round shows whether it has stopped
+			ask(e.Address(), s.noticeOf(e, true, true)) // the next round shows whether it has stopped
 			continue
 		case answers[i] == WasDown:
-			why = "another one may have been serving during the recovery"
+			why = "another one does not"
 		case answers[i] == Served:
-			why = "it may have been serving during the recovery"
+			why = "it may have been serving during the recovery, has heard the original of the recovered server since, or the recovery was revoked"
 		case answers[i] == Ignores:
 			why = "its release does not know this notice"
 		default:

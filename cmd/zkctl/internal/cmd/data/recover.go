@@ -21,7 +21,8 @@ import (
 
 type recoverOptions struct {
 	hostrun.Options
-	from string
+	from    string
+	revokes bool
 }
 
 // RecoverReport is the output of recover with -o json and yaml.
@@ -43,15 +44,20 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 			"gone, so the command shows what it found and asks for the ensemble's name. It refuses if a quorum serves or can be started.\n\n" +
 			"Hosts that cannot be reached leave the ensemble and the inventory, and are kept out if they return. The other hosts stay, " +
 			"and copy the data. All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
-			"After an interruption, run the command again. Afterwards, add new hosts to the inventory and run zkctl install.",
+			"After an interruption, run the command again. Afterwards, add new hosts to the inventory and run zkctl install.\n\n" +
+			"If the recovery was a mistake or a rehearsal, --revoke with the former inventory lets the given-up servers serve their own data again.",
 		Flags: append(o.FlagsWithout("only"), o.YesFlag(), o.DryRunFlag(),
 			&cli.StringFlag{Name: "from", Usage: "`NAME` use this host's data (default the newest)", Destination: &o.from},
+			&cli.BoolFlag{Name: "revoke", Usage: "show what both sides have, and let given-up servers serve again", Destination: &o.revokes},
 			o.BinaryFlag("binary to install")),
 		Action: hostrun.NoArguments("recover", "--from names the host whose data to use", o.run),
 	}
 }
 
 func (o *recoverOptions) run(ctx context.Context) error {
+	if o.revokes {
+		return o.revoke(ctx)
+	}
 	report := &RecoverReport{Servers: []install.RecoveryServer{}, Notes: []string{}, Plan: install.Plan{Hosts: []install.HostPlan{}}}
 	return o.Options.Run(ctx, report, func(s *hostrun.Session) (err error) {
 		var edit *inventory.Edit

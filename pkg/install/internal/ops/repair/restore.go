@@ -59,8 +59,8 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 		{Name: spec.StepCopy, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
 			p.Add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", history.Prepare(p.Machine.Installed(v)))
 		})},
-		{Name: spec.StepStop, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { noteGivenUp(p, v, source) })},
 		{Name: spec.StepStop, Plan: ops.EachServer(setup.Stop)},
+		{Name: spec.StepNewHistory, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { noteGivenUp(p, v, source) })},
 		{Name: spec.StepNewHistory, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
 			p.Add(v.Name, "start a new history with the data of "+v.Name, history.FromOwnData(p.Machine.Installed(v))).Risk = spec.RiskLoss
 		})},
@@ -69,12 +69,13 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 	}}
 }
 
-// noteGivenUp plans the file with which a server tells the lost ones that they are given up. It is written first, because it
-// needs the number of the history that is about to be replaced.
+// noteGivenUp plans the file with which a server tells the lost ones that they are given up. It needs the number of the history
+// that is about to be replaced. It is written after the stop, because a later vote of the source shows that this is a copy.
 func noteGivenUp(p *ops.Planner, v inventory.Server, source string) {
 	lost, history := lists.Filter(p.Hosts.Servers, p.Hosts.IsAway), p.State.Found[source].Origin.History
 	if v = p.Machine.Installed(v); len(lost) > 0 && history != 0 && p.State.Found[v.Name].Conf.File != "" {
-		p.Add(v.Name, "list the servers that are given up in "+spec.RecoveryFile(v), action.NoteGivenUp(v, lost, p.Gate.ID, history))
+		id := lists.First(p.Hosts.Servers, func(o inventory.Server) bool { return o.Name == source }).ID
+		p.Add(v.Name, "list the servers that are given up in "+spec.RecoveryFile(v), action.NoteGivenUp(v, lost, p.Gate.ID, history, id))
 	}
 }
 

@@ -145,7 +145,7 @@ func (n *NewHistory) FromOwnData(v inventory.Server) Action {
 }
 
 // NoteGivenUp adds the lost servers to the recovery file of a server that stays.
-func NoteGivenUp(v inventory.Server, lost []inventory.Server, ensembleID string, history uint64) Action {
+func NoteGivenUp(v inventory.Server, lost []inventory.Server, ensembleID string, history uint64, source int) Action {
 	return func(ctx context.Context, m *gather.Machine) error {
 		text, err := hostfile.Read(ctx, m.Host, spec.RecoveryFile(v))
 		if err != nil {
@@ -155,7 +155,7 @@ func NoteGivenUp(v inventory.Server, lost []inventory.Server, ensembleID string,
 		f.Listen = net.JoinHostPort(v.Address, strconv.Itoa(v.Ports.Election))
 		for _, o := range lost {
 			f.Add(givenup.Entry{Server: givenup.Server{Name: o.Name, ID: o.ID, Host: o.Address, Port: o.Ports.Election, Client: spec.ClientEndpoint(o)},
-				Ensemble: ensembleID, History: history, At: time.Now().Add(m.Facts.ClockAhead).UTC()})
+				Ensemble: ensembleID, History: history, At: time.Now().Add(m.Facts.ClockAhead).UTC(), Source: &source})
 		}
 		return m.Host.WriteFile(ctx, spec.RecoveryFile(v), f.Text(), transport.FileMeta{Mode: 0o644})
 	}
