@@ -2,7 +2,6 @@
 package portuse
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"net"
@@ -11,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/zkctl/zkctl/internal/listening"
 )
 
 // Explain adds to err, an error of listening on address ("host:port"), the process that uses the
@@ -36,37 +37,12 @@ func Holder(address string) string {
 	if err != nil {
 		return ""
 	}
-	for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		for _, inode := range listeningInodes(table, port) {
-			if holder := socketHolder(inode); holder != "" {
-				return holder
-			}
+	for _, inode := range listening.Inodes(int(port)) {
+		if holder := socketHolder(inode); holder != "" {
+			return holder
 		}
 	}
 	return ""
-}
-
-// listeningInodes returns the inodes of sockets that listen on the port (proc(5): field 1 is the
-// local address, field 3 the state, field 9 the inode).
-func listeningInodes(table string, port uint64) []string {
-	const listening = "0A"
-	f, err := os.Open(table)
-	if err != nil {
-		return nil
-	}
-	defer f.Close()
-	var inodes []string
-	for s := bufio.NewScanner(f); s.Scan(); {
-		fields := strings.Fields(s.Text())
-		if len(fields) < 10 || fields[3] != listening {
-			continue
-		}
-		_, hexPort, ok := strings.Cut(fields[1], ":")
-		if n, err := strconv.ParseUint(hexPort, 16, 16); ok && err == nil && n == port {
-			inodes = append(inodes, fields[9])
-		}
-	}
-	return inodes
 }
 
 // socketHolder returns the process that has the socket with that inode open.

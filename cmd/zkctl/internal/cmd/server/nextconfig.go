@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
-	"strings"
+	"syscall"
 
 	"github.com/zkctl/zkctl/internal/inplace"
+	"github.com/zkctl/zkctl/internal/listening"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )
@@ -28,7 +28,7 @@ func checkNext(ctx context.Context, now, next *config.Config) error {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
 		if err == nil {
 			_ = l.Close()
-		} else if !strings.HasSuffix(portuse.Holder(address), fmt.Sprintf("(pid %d)", os.Getpid())) {
+		} else if !errors.Is(err, syscall.EADDRINUSE) || !listening.OnlyOwn(address) {
 			return fmt.Errorf("%w%s", portuse.Explain(err, address), correctThat)
 		}
 	}
