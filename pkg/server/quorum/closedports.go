@@ -54,8 +54,13 @@ func (c *closedPorts) failed(sid zab.Sid, proven bool) {
 	})
 }
 
-func (c *closedPorts) opened(sid zab.Sid) {
-	c.change(sid, func(portTries) portTries { return portTries{} })
+// opened reports whether the port had failed before.
+func (c *closedPorts) opened(sid zab.Sid) (again bool) {
+	c.change(sid, func(t portTries) portTries {
+		again = !t.open()
+		return portTries{}
+	})
+	return again
 }
 
 func (c *closedPorts) forget(sid zab.Sid) {
@@ -95,7 +100,11 @@ func (p *Peer) keepTrying() {
 	for last := time.Now(); pause(p.ctx, tryAgain); {
 		if time.Since(last) >= tryEvery || p.hasDoubtfulPort() {
 			last = time.Now()
-			p.tryPorts(p.cfg.CnxTimeout, func(sid zab.Sid) { p.ports.failed(sid, false) })
+			limit := p.cfg.CnxTimeout
+			if !p.status.Load().Serving { // a port that stays closed must not delay the next try of the others
+				limit = dialLimit
+			}
+			p.tryPorts(limit, func(sid zab.Sid) { p.ports.failed(sid, false) })
 		}
 	}
 }
@@ -151,7 +160,9 @@ func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
 					failed(sid)
 					return
 				}
-				p.ports.opened(sid)
+				if p.ports.opened(sid) {
+					p.inbox.put(func() { p.zab.Reached(sid) })
+				}
 				_ = conn.Close()
 			})
 		}
@@ -168,6 +179,22 @@ func (e *election) listens(sid zab.Sid) bool {
 	defer e.mu.Unlock()
 	c := e.others[sid]
 	return c != nil && c.conn != nil && c.listens
+}
+
+// lost reports whether there is no connection to a server's election port. Its quorum port is not tried then, and may be
+// closed too. Servers that serve send each other no votes, so lost dials it again now and then.
+func (e *election) lost(sid zab.Sid) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	c := e.others[sid]
+	if c == nil || c.conn != nil || sid == e.cfg.Self {
+		return false
+	}
+	if time.Since(c.redialled) >= tryEvery {
+		c.redialled = time.Now()
+		e.dial(c)
+	}
+	return true
 }
 
 // sharesQuorumPort reports whether another member has the same quorum address. That works while only the leader opens it.

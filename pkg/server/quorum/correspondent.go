@@ -19,7 +19,8 @@ type correspondent struct {
 	conn      *electionConn // nil when there is none
 	waiting   *electionConn // a newer one that has not shown yet who is at its other end; nil if none
 	dialling  bool
-	dialErr   error // why the last attempt to connect failed; nil if it succeeded, or there was none
+	redialled time.Time // see election.lost
+	dialErr   error     // why the last attempt to connect failed; nil if it succeeded, or there was none
 
 	pending []byte // the newest notification, not sent yet
 	last    []byte // the last one sent

@@ -85,13 +85,14 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 		return nil, fmt.Errorf("quorum: server %d: %w", cfg.Self, err)
 	}
 	zc, ports := cfg.zab(), &closedPorts{}
-	zc.Closed = ports.has
+	var p *Peer
+	zc.Closed = func(sid zab.Sid) bool { return ports.has(sid) || p.election.lost(sid) }
 	z, err := zab.New(zc)
 	if err != nil {
 		return nil, fmt.Errorf("quorum: %w", err)
 	}
 	cfg.Window = nil // zab has these proposals, and drops them in time
-	p := &Peer{ports: ports,
+	p = &Peer{ports: ports,
 		cfg: cfg, log: cfg.Logger.With("sid", cfg.Self), machine: machine,
 		zab: z, links: map[zab.Sid]*link{}, members: cfg.membership(), history: cfg.History,
 		followed: map[zab.Sid]time.Time{},

@@ -271,6 +271,14 @@ func (p *Peer) Unreached(sid Sid) bool {
 	return true
 }
 
+// Reached reports that a voter accepts connections to its quorum port again, so that it is no longer passed over.
+func (p *Peer) Reached(sid Sid) {
+	if u, ok := p.live.unreached[sid]; ok && u.joins < vainJoins && sid != p.cfg.Self {
+		u.until = 0
+		p.live.unreached[sid] = u
+	}
+}
+
 // noteUnreached is called at the end of a role, and records a leader that was not reached. That may be this server.
 func (p *Peer) noteUnreached() {
 	f, lead, u := p.following, p.leading, p.live.unreached[p.place.Leader]
