@@ -13,6 +13,7 @@ type Forecast struct {
 
 	Pause     time.Duration `json:"pause_ns"`             // an estimate
 	OpenFiles uint64        `json:"open_files,omitempty"` // the hard limit of the process, unless systemd sets that
+	Groups    string        `json:"groups,omitempty"`     // its groups, likewise
 
 	Running   bool `json:"running"`    // the server has answered, so it can also read its users again
 	FileUsers bool `json:"file_users"` // its JAAS file has other users or passwords than it uses

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"reflect"
@@ -102,26 +103,52 @@ func TestListeners(t *testing.T) {
 	testutil.Must(t, got[1].Close())
 }
 
-func TestUnitVersion(t *testing.T) {
-	version := func(changes map[string]string) string {
-		root := make(fstest.MapFS)
-		for _, files := range []map[string]string{{
-			"proc/self/cgroup": "0::/system.slice/zk.service\n", "etc/default/zk": "A=1",
-			"etc/systemd/system/zk.service": "[Service]", "etc/systemd/system/zk.service.d/env.conf": "EnvironmentFile = -/etc/default/zk",
-		}, changes} {
-			for name, text := range files {
-				root[name] = &fstest.MapFile{Data: []byte(text), Mode: os.FileMode(0o644), ModTime: time.Now()}
-			}
-		}
-		return UnitVersion(root)
+// host returns a system whose files and answers have some changes.
+func host(changes map[string]string) System {
+	const show = "FragmentPath=/etc/zk.service\nDropInPaths=/run/any.d/a.conf\nEnvironmentFiles=/etc/default/zk* (ignore_errors=yes)\nLimitNOFILE=9\n"
+	all := map[string]string{
+		"proc/self/cgroup": "0::/system.slice/zk.service\n", "etc/default/zk": "A=1", "etc/zk.service": "[Service]", "etc/secret": "old",
+		"run/any.d/a.conf":             "LoadCredential=\nLoadCredential = key:/etc/secret",
+		"systemctl show -- zk.service": show + changes["shown"], "systemctl show --property=Environment": "", "id -un": "zk\n", "id -G -- zk": "7",
 	}
-	for file, matters := range map[string]bool{
-		"etc/systemd/system/zk.service": true, "etc/systemd/system/zk.service.d/new.conf": true, "etc/default/zk": true,
-		"run/systemd/system/zk.service.d/new.conf": true, "usr/lib/systemd/system/service.d/all.conf": true,
-		"etc/systemd/system/zk-purge.service": false, "etc/systemd/system/zk.service.d/notes.txt": false,
-	} {
-		if changed := version(map[string]string{file: "other"}) != version(nil); changed != matters {
-			t.Errorf("%s changes the version: %v", file, changed)
+	maps.Copy(all, changes)
+	root := make(fstest.MapFS)
+	for name, text := range all {
+		root[name] = &fstest.MapFile{Data: []byte(text), Mode: os.FileMode(0o644), ModTime: time.Now()}
+	}
+	return System{Root: root, Credentials: true, Run: func(argv ...string) (string, error) {
+		if out, ok := all[strings.Join(argv, " ")]; ok {
+			return out, nil
 		}
+		return "", errors.New("no bus")
+	}}
+}
+
+func TestUnitVersion(t *testing.T) {
+	started, err := host(nil).UnitVersion()
+	testutil.Must(t, err)
+	for _, c := range []struct{ name, text, want string }{
+		{"etc/zk.service", "other", "the unit has changed"},
+		{"etc/default/zk", "A=2", "the unit has changed"},
+		{"etc/default/zk2", "B=2", "the unit has changed"},
+		{"shown", "DropInPaths=/etc/secret\n", "the unit has changed"},
+		{"shown", "LimitCORE=0\n", "the unit has changed"},
+		{"systemctl show --property=Environment", "Environment=A=1", "the unit has changed"},
+		{"shown", "NeedDaemonReload=yes\n", "daemon-reload"},
+		{"etc/secret", "new", "a credential of the unit has changed"},
+		{"run/any.d/a.conf", "LoadCredential=key", "cannot see whether the credentials"},
+		{"run/any.d/a.conf", "ImportCredential=zk.*", "cannot see whether the credentials"},
+		{"id -G -- zk", "7 8", "the groups"},
+		{"proc/self/cgroup", "0::/user.slice/user@1.service/app.slice/zk.service", "cannot be asked what it has loaded (no bus)"},
+		{"shown", "MemoryCurrent=5\nNeedDaemonReload=no\n", ""},
+		{"etc/zk-purge.service", "other", ""},
+	} {
+		if got := host(map[string]string{c.name: c.text}).Obstacle(started); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%s with %q: %q, want %q", c.name, c.text, got, c.want)
+		}
+	}
+	beforeReload, _ := host(map[string]string{"shown": "NeedDaemonReload=yes\n"}).UnitVersion()
+	for _, unknown := range []string{beforeReload, "that-of-0.5.0"} {
+		testutil.Contains(t, host(nil).Obstacle(unknown), "not known")
 	}
 }

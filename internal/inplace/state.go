@@ -45,7 +45,7 @@ type State struct {
 	Conns     []*Conn
 
 	PIDFile int    // descriptor of the locked file
-	Unit    string // see [UnitVersion]; as of the start of the process
+	Unit    string // see [System.UnitVersion]; as of the start of the process
 }
 
 // Lose notes why the connection of a session is closed.

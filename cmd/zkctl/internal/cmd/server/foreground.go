@@ -116,6 +116,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	if c.IsSet(canResumeFlag) {
 		return o.answerProbe(cfg, c.Int(canResumeFlag))
 	}
+	go r.unit() // while the data are loaded
 	log, level, flushLog, err := o.openLog()
 	if err != nil {
 		return err
@@ -176,6 +177,7 @@ func (o *serverOptions) newServer(ctx context.Context, cfg *config.Config, r *re
 			if !cfg.Distributed() {
 				awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
 			}
+			r.unit() // whoever waits for the start may change the unit next
 			daemon.Started(o.env.Getenv, nil)
 			notify(log, sd.SdNotifyReady)
 			close(r.started)

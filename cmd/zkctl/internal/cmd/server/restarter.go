@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -43,7 +44,7 @@ func init() { //nolint:gochecknoinits // only here is the thread certain
 type restarter struct {
 	run     string // differs after each start
 	systemd bool
-	unit    string                         // see [inplace.State].Unit
+	unit    func() string                  // waits for [inplace.State].Unit
 	resumed *inplace.State                 // nil after an ordinary start
 	started chan struct{}                  // closed when the ports are open
 	config  *config.Config                 // with which the server was started
@@ -56,11 +57,17 @@ type restarter struct {
 func newRestarter(getenv func(string) string) (r *restarter, err error) {
 	r = &restarter{run: strconv.FormatInt(int64(inplace.Now()), 10), systemd: getenv("NOTIFY_SOCKET") != "", started: make(chan struct{})}
 	if r.resumed, err = inplace.Inherit(); r.resumed != nil {
-		r.unit = r.resumed.Unit
+		unit := r.resumed.Unit
+		r.unit = func() string { return unit }
 		tuning.Step("exec")
-	} else if r.systemd {
-		r.unit = inplace.UnitVersion(os.DirFS("/"))
+		return r, err
 	}
+	r.unit = sync.OnceValue(func() (version string) {
+		if r.systemd {
+			version, _ = inplace.ThisSystem().UnitVersion() // a forecast then says that it is not known
+		}
+		return version
+	})
 	return r, err
 }
 
@@ -76,11 +83,18 @@ func (r *restarter) holdPIDFile(path string) (*daemon.PIDFile, error) {
 func (r *restarter) forecast(srv *server.Server, next *inplace.Terms) inplace.Forecast {
 	f := srv.Forecast(next)
 	if !r.systemd {
-		f.OpenFiles = openFilesLimit()
-	} else if r.unit != inplace.UnitVersion(os.DirFS("/")) {
-		f.Obstacle = "the unit has changed"
+		f.OpenFiles, f.Groups = openFilesLimit(), ownGroups()
+	} else if why := inplace.ThisSystem().Obstacle(r.unit()); why != "" {
+		f.Obstacle = why
 	}
 	return f
+}
+
+func ownGroups() string {
+	groups, _ := os.Getgroups() // it fails only on Windows
+	groups = append(groups, os.Getgid())
+	slices.Sort(groups)
+	return fmt.Sprint(slices.Compact(groups))
 }
 
 func openFilesLimit() uint64 {
@@ -190,6 +204,6 @@ func (r *restarter) exec(ctx context.Context, pid *daemon.PIDFile, log *slog.Log
 		return nil
 	}
 	tuning.Step("close")
-	r.suspended.PIDFile, r.suspended.Unit = pid.Descriptor(), r.unit
+	r.suspended.PIDFile, r.suspended.Unit = pid.Descriptor(), r.unit()
 	return r.suspended.Exec(program, slices.Concat([]string{program}, os.Args[1:]), nextEnvironment())
 }

@@ -143,6 +143,8 @@ func serverForecast(env cmdutil.Environment) *cli.Command {
 				st.Obstacle = "it does not answer on " + o.socket()
 			case st.Obstacle == "" && st.OpenFiles != 0 && st.OpenFiles != openFilesLimit():
 				st.Obstacle = "the server gets another limit of open files"
+			case st.Obstacle == "" && st.Groups != "" && st.Groups != ownGroups():
+				st.Obstacle = "the groups of its account have changed"
 			}
 			return form.Print(env.Stdout, st, func(w io.Writer) error {
 				_, err := fmt.Fprintln(w, cmp.Or(st.Obstacle, fmt.Sprintf("%d of %d clients would stay connected", st.Kept(), st.Clients)))
