@@ -33,7 +33,17 @@ type Terms struct {
 	MaxConns      int           `json:"max_conns"`  // likewise
 }
 
-// Pause estimates how long the clients of a server with such a tree wait. The figures are those of a slow machine.
-func Pause(znodes int, bytes int64) time.Duration {
-	return 100*time.Millisecond + time.Duration(znodes)*2*time.Microsecond + time.Duration(bytes)*2*time.Nanosecond
+// A Load is what a server has to pass on or to load again.
+type Load struct {
+	Znodes, Connections   int
+	Watches, WatchedPaths int
+	Bytes                 int64 // of the znodes
+	Replay                int64 // transactions in the log after the last snapshot
+}
+
+// Pause estimates how long the clients of a server wait. The figures are those of a slow machine.
+func (l Load) Pause() time.Duration {
+	const ns, us = time.Nanosecond, time.Microsecond
+	return 60*time.Millisecond + time.Duration(l.Znodes)*2*us + time.Duration(l.Bytes)*2*ns + time.Duration(l.Replay)*3*us +
+		time.Duration(l.Connections)*100*us + time.Duration(l.Watches)*200*ns + time.Duration(l.WatchedPaths)*1500*ns
 }

@@ -32,16 +32,31 @@ func sample() *State {
 // testdata/format-1 is what the first program with this format wrote. It never changes.
 func TestFormat(t *testing.T) {
 	var now bytes.Buffer
-	testutil.Must(t, sample().Encode(&now))
+	testutil.Must(t, sample().Encode(&now, Format))
 	for name, text := range map[string][]byte{"this program": now.Bytes(), "format 1": testutil.ReadFile(t, "testdata/format-1")} {
 		if got, err := Decode(bytes.NewReader(text)); err != nil || !reflect.DeepEqual(got, sample()) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
 	}
-	for _, bad := range []string{"", "zkctl restart 2\n", now.String()[:now.Len()-1]} {
+	for _, bad := range []string{"", "zkctl restart 3\n", now.String()[:now.Len()-1]} {
 		if _, err := Decode(strings.NewReader(bad)); err == nil {
 			t.Errorf("%.20q is accepted", bad)
 		}
+	}
+}
+
+// An earlier program gets the watches with each session.
+func TestWatchesInOldestFormat(t *testing.T) {
+	s := sample()
+	session := s.Conns[1].Session
+	want := session.Watches
+	session.Number, session.Watches, s.Watched = 2, nil, []Watched{{want[0], []uint32{1, 2}}, {Watch{"/other", 1}, []uint32{1}}}
+	var text bytes.Buffer
+	testutil.Must(t, s.Encode(&text, OldestFormat))
+	testutil.Contains(t, text.String(), "zkctl restart 1\n")
+	got, err := Decode(&text)
+	if err != nil || got.Watched != nil || !reflect.DeepEqual(got.Conns[1].Session.Watches, want) {
+		t.Errorf("%+v, %v", got, err)
 	}
 }
 

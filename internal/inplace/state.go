@@ -23,7 +23,11 @@ import (
 )
 
 // Format is the version of [State]. A field may be added if a program that ignores it, or finds it zero, is still right.
-const Format = 1
+// A program writes OldestFormat for one that reads no other.
+const (
+	Format       = 2
+	OldestFormat = 1 // each session lists its watches
+)
 
 // ErrRestart is the cause with which the parts of a server are stopped for such a restart.
 var ErrRestart = errors.New("the server restarts in place")
@@ -43,6 +47,7 @@ type State struct {
 
 	Listeners []Listener
 	Conns     []*Conn
+	Watched   []Watched `json:",omitzero"` // since format 2
 
 	PIDFile int    // descriptor of the locked file
 	Unit    string // see [System.UnitVersion]; as of the start of the process
@@ -93,7 +98,8 @@ type Session struct {
 	IDs                []proto.ID
 	Logins             []credential.Credential
 	TriedSASL, Unnamed bool
-	Watches            []Watch
+	Watches            []Watch // in format 1
+	Number             uint32  `json:",omitzero"` // in [Watched]; it begins with 1
 
 	// Held has the events of transactions that the server has logged, but may never commit. They are whole frames without
 	// their lengths, and follow Conn.Unsent.
@@ -106,11 +112,38 @@ type Watch struct {
 	Kind int32
 }
 
+// A Watched is a watch that some sessions have. Many clients often watch the same znodes, so each path is written once.
+type Watched struct {
+	Watch
+	By []uint32 // see Session.Number; some of them may not be passed on
+}
+
+// listWatches moves the watches to their sessions.
+func (s *State) listWatches() {
+	sessions := make(map[uint32]*Session)
+	for _, c := range s.Conns {
+		if c.Session != nil {
+			sessions[c.Session.Number] = c.Session
+		}
+	}
+	for _, w := range s.Watched {
+		for _, number := range w.By {
+			if session := sessions[number]; session != nil {
+				session.Watches = append(session.Watches, w.Watch)
+			}
+		}
+	}
+	s.Watched = nil
+}
+
 func header(format int) string { return fmt.Sprintf("zkctl restart %d\n", format) }
 
-// Encode writes the state.
-func (s *State) Encode(w io.Writer) error {
-	if _, err := io.WriteString(w, header(Format)); err != nil {
+// Encode writes the state in a format.
+func (s *State) Encode(w io.Writer, format int) error {
+	if format == OldestFormat {
+		s.listWatches()
+	}
+	if _, err := io.WriteString(w, header(format)); err != nil {
 		return err
 	}
 	return gob.NewEncoder(w).Encode(s)
@@ -119,8 +152,8 @@ func (s *State) Encode(w io.Writer) error {
 // Decode reads what Encode has written. It does not touch the descriptors.
 func Decode(r io.Reader) (*State, error) {
 	in := bufio.NewReader(r)
-	if line, _ := in.ReadString('\n'); line != header(Format) {
-		return nil, fmt.Errorf("it begins with %.20q, but this program reads format %d", line, Format)
+	if line, _ := in.ReadString('\n'); line != header(Format) && line != header(OldestFormat) {
+		return nil, fmt.Errorf("it begins with %.20q, but this program reads formats %d to %d", line, OldestFormat, Format)
 	}
 	s := new(State)
 	return s, gob.NewDecoder(in).Decode(s)

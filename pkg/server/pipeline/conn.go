@@ -61,6 +61,7 @@ type Conn struct {
 	term     atomic.Pointer[term]       // in which it is served, or was before a hold; written with mu locked
 	held     atomic.Pointer[heldOutput] // nil unless it is held; written with p.mu and mu locked
 	termless atomic.Bool                // it is held, or about to enter the next term; written with mu locked
+	passedOn atomic.Uint32              // its inplace.Session.Number, once a restart passes it on
 	skipped  atomic.Bool                // a request was dropped, so it must not continue in another term
 	lease    lease
 
@@ -152,7 +153,9 @@ func (c *Conn) Close() {
 	if !c.p.conns.remove(c, c.session.Load()) {
 		c.dropQueue()
 	}
-	c.p.watches.RemoveWatcher(c)
+	if c.passedOn.Load() == 0 { // otherwise the program is about to end, and clients wait for that
+		c.p.watches.RemoveWatcher(c)
+	}
 	c.out.Close()
 }
 

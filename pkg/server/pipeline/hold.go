@@ -27,7 +27,8 @@ type hold struct {
 	conns []*Conn
 	of    int // the number of clients, including those that were closed at once
 
-	restart *inplace.State // nil unless it began in the former program of this process
+	restart  *inplace.State   // nil unless it began in the former program of this process
+	numbered map[uint32]*Conn // until Start: by inplace.Session.Number
 }
 
 // A Release describes the end of a hold.

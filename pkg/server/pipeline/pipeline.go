@@ -181,6 +181,7 @@ func New(cfg Config, store *storage.Store, recovered *storage.Recovered) *Pipeli
 //lint:ignore SA1019 its type must not change for programs that use an earlier release
 func (p *Pipeline) Start(c quorum.Order) {
 	p.consensus = c
+	p.resumeWatches()
 	p.compatibleWith, _ = apache.ParseVersion(p.cfg.CompatibleWith)
 	p.helpers.Add(p.applying)
 	p.wg.Go(p.applying.Run)

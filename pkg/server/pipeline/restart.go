@@ -3,7 +3,9 @@ package pipeline
 import (
 	"errors"
 	"maps"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/inplace"
@@ -32,7 +34,9 @@ func (p *Pipeline) Forecast(next *inplace.Terms) (f inplace.Forecast) {
 	case cur.OwnersByLink:
 		f.Obstacle = "the leader is a server of Apache ZooKeeper"
 	}
-	p.View(func(t *tree.Tree) { f.Pause = inplace.Pause(t.NodeCount(), t.DataSize()) })
+	load := p.loadBesideTree()
+	p.View(func(t *tree.Tree) { load.Znodes, load.Bytes = t.NodeCount(), t.DataSize() })
+	f.Pause = load.Pause()
 	perIP := make(map[string]int)
 	full := func(have, most int) bool { return most > 0 && have >= most }
 	for _, c := range p.conns.list() {
@@ -53,6 +57,22 @@ func (p *Pipeline) Forecast(next *inplace.Terms) (f inplace.Forecast) {
 	return f
 }
 
+// loadBesideTree counts what else a restart has to pass on or to load.
+func (p *Pipeline) loadBesideTree() inplace.Load {
+	data, child := p.watches.Summary(watch.Data), p.watches.Summary(watch.Child)
+	load := inplace.Load{Connections: len(p.conns.list()), Watches: data.Watches + child.Watches, WatchedPaths: data.Paths + child.Paths}
+	if !p.replaysMuch() {
+		load.Replay = p.snapshot.replay.Load()
+	}
+	return load
+}
+
+// replaysMuch reports whether a snapshot is worth writing before a restart.
+func (p *Pipeline) replaysMuch() bool {
+	const transactions, bytes = 10000, 16 << 20
+	return p.snapshot.replay.Load() > transactions || p.snapshot.bytes.Load() > bytes
+}
+
 // meets predicts readmit for a connection with a session.
 func (c *Conn) meets(next *inplace.Terms) bool {
 	ids := c.ids()
@@ -63,8 +83,7 @@ func (c *Conn) meets(next *inplace.Terms) bool {
 
 // ShortenReplay writes a snapshot if the next start would otherwise replay many transactions. Clients are served meanwhile.
 func (p *Pipeline) ShortenReplay() error {
-	const few = 10000
-	if p.snapshot.replay.Load() <= few {
+	if !p.replaysMuch() {
 		return nil
 	}
 	p.snapshot.roll.Store(true)
@@ -100,7 +119,9 @@ func (p *Pipeline) Suspend(st *inplace.State, unapplied []zab.Proposal) map[*Con
 		return nil
 	}
 	st.Server, st.Epoch, st.Zxid, st.Digest = int64(p.cfg.Self), h.from.Epoch, p.tree.LastZxid(), p.tree.Digest()
-	pause := inplace.Pause(p.tree.NodeCount(), p.tree.DataSize())
+	load := p.loadBesideTree()
+	load.Znodes, load.Bytes = p.tree.NodeCount(), p.tree.DataSize()
+	pause := load.Pause()
 	sessions := make(map[*Conn]*inplace.Session)
 	for _, c := range h.conns {
 		switch s := c.suspend(h.from); {
@@ -114,17 +135,61 @@ func (p *Pipeline) Suspend(st *inplace.State, unapplied []zab.Proposal) map[*Con
 			st.Lose("its session timeout is too short for the pause")
 		default:
 			sessions[c] = s
+			s.Number = uint32(len(sessions))
+			c.passedOn.Store(s.Number)
 			continue
 		}
 		c.Close() // its client needs the time to find another server
 	}
-	p.watches.Each(func(c *Conn, path string, kind watch.Kind) {
-		if s := sessions[c]; s != nil {
-			s.Watches = append(s.Watches, inplace.Watch{Path: path, Kind: int32(kind)})
-		}
-	})
-	maps.DeleteFunc(sessions, func(c *Conn, _ *inplace.Session) bool { return c.closed.Load() }) // it may have lost watches meanwhile
+	st.Watched = p.watched()
+	maps.DeleteFunc(sessions, func(c *Conn, _ *inplace.Session) bool { return c.closed.Load() })
 	return sessions
+}
+
+// watched lists the watches of the connections that are passed on.
+func (p *Pipeline) watched() []inplace.Watched {
+	var list []inplace.Watched
+	numbers := make([]uint32, 0, p.watches.Count(watch.Data)+p.watches.Count(watch.Child)) // one array for all
+	p.watches.Each(func(c *Conn, path string, kind watch.Kind) {
+		number, w := c.passedOn.Load(), inplace.Watch{Path: path, Kind: int32(kind)}
+		if number == 0 {
+			return
+		}
+		if len(list) == 0 || list[len(list)-1].Watch != w {
+			list = append(list, inplace.Watched{Watch: w})
+		}
+		numbers = append(numbers, number)
+		last := &list[len(list)-1]
+		last.By = numbers[len(numbers)-len(last.By)-1:]
+	})
+	return list
+}
+
+// resumeWatches gives the connections from before a restart their watches, on all processors.
+func (p *Pipeline) resumeWatches() {
+	h := p.hold.Load()
+	if h == nil || h.restart == nil || len(h.restart.Watched) == 0 {
+		return
+	}
+	var adding sync.WaitGroup
+	for part := range slices.Chunk(h.restart.Watched, 1+len(h.restart.Watched)/runtime.GOMAXPROCS(0)) {
+		adding.Go(func() {
+			for _, w := range part {
+				for _, number := range w.By {
+					if c := h.numbered[number]; c != nil {
+						p.watches.AddKind(w.Path, c, watch.Kind(w.Kind))
+					}
+				}
+			}
+		})
+	}
+	adding.Wait()
+	for _, c := range h.numbered {
+		if c.closed.Load() {
+			p.watches.RemoveWatcher(c)
+		}
+	}
+	h.restart.Watched, h.numbered = nil, nil
 }
 
 // suspend describes a held connection, or returns nil if it cannot be passed on; p.mu is locked.
@@ -158,7 +223,7 @@ func (p *Pipeline) Resume(st *inplace.State) bool {
 	if p.cfg.LocalSessions {
 		from.local = session.NewLocal[zab.Sid](p.cfg.TickTime.Milliseconds())
 	}
-	h := &hold{from: from, began: time.Now().Add(st.Paused.Until()), of: st.Clients, restart: st}
+	h := &hold{from: from, began: time.Now().Add(st.Paused.Until()), of: st.Clients, restart: st, numbered: make(map[uint32]*Conn)}
 	p.hold.Store(h)
 	p.patientUntil = time.Now().Add(restartPatience - st.Paused.Until())
 	p.expectTerm(quorum.Term{})
@@ -211,6 +276,7 @@ func (c *Conn) Resume(s *inplace.Session, released func()) error {
 	c.term.Store(h.from)
 	c.termless.Store(true)
 	p.conns.attach(s.ID, c)
+	h.numbered[s.Number] = c
 	for _, w := range s.Watches {
 		p.watches.AddKind(w.Path, c, watch.Kind(w.Kind))
 	}

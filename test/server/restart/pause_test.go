@@ -53,7 +53,7 @@ func BenchmarkPause(b *testing.B) {
 }
 
 // fill creates znodes with 100 bytes.
-func fill(b *testing.B, e *ensemble.Ensemble, znodes int) {
+func fill(b testing.TB, e *ensemble.Ensemble, znodes int) {
 	const batch = 10
 	u, value := connect(b, e.Addr(e.WaitLeader()), client.Config{}), []byte(strings.Repeat("x", 100))
 	var next atomic.Int64

@@ -116,7 +116,7 @@ func (j judge) connectionNotes(forecasts map[string]inplace.Forecast) (notes []s
 			kept += f.Kept()
 			add(f.Secure, "connections with TLS cannot be passed on")
 			add(f.Refused, "the new settings change their session or their login, or allow fewer connections")
-			add(f.Impatient, fmt.Sprintf("loading the tree may take %v, which is too long for their session timeout", max(f.Pause.Round(time.Second), time.Second)))
+			add(f.Impatient, fmt.Sprintf("loading the tree and the watches may take %v, which is too long for their session timeout", max(f.Pause.Round(time.Second), time.Second)))
 		case forecasts[leader.Name].Obstacle != "":
 			add(j.Prober.Clients(v), forecasts[leader.Name].Obstacle)
 		}

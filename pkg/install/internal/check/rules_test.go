@@ -268,7 +268,7 @@ var tables = map[string][]row{
 	"connections": {
 		when("a follower restarts", "2 clients will stay connected."),
 		when("with TLS and a large tree", "4 clients will stay connected 2 clients will have to reconnect, possibly more than once: connections with TLS cannot be passed on "+
-			"1 client will have to reconnect, possibly more than once: loading the tree may take 3s", func(w *world) {
+			"1 client will have to reconnect, possibly more than once: loading the tree and the watches may take 3s", func(w *world) {
 			w.forecast = inplace.Forecast{Clients: 7, Secure: 2, Impatient: 1, Pause: 3 * time.Second}
 		}),
 		when("the server refuses", "2 clients will have to reconnect, possibly more than once: no.", func(w *world) { w.forecast.Obstacle = "no" }),

@@ -51,6 +51,7 @@ type restarter struct {
 	reread  func() (*config.Config, error) // returns the next one
 
 	program   atomic.Pointer[string] // the next one; nil until a restart is asked for
+	format    atomic.Int64           // of the state that it reads
 	suspended *inplace.State         // set when the server has ended for it
 }
 
@@ -122,8 +123,13 @@ func (r *restarter) begin(ctx context.Context, srv *server.Server, program strin
 	if !r.program.CompareAndSwap(nil, &program) {
 		return errors.New("it is restarting already" + tryMark + "zkctl server status")
 	}
-	err := probe(ctx, program)
-	if err == nil {
+	format := inplace.Format
+	err := probe(ctx, program, format)
+	if errors.Is(err, errOtherFormat) {
+		format = inplace.OldestFormat
+		err = probe(ctx, program, format)
+	}
+	if r.format.Store(int64(format)); err == nil {
 		err = srv.Suspend(ctx)
 	}
 	if err != nil {
@@ -138,21 +144,23 @@ func sameFile(a, b string) bool {
 	return errA == nil && errB == nil && os.SameFile(x, y)
 }
 
+var errOtherFormat = errors.New("the next zkctl cannot take over connections")
+
 // probe asks a program whether it could take over, with the arguments, the environment and the sandbox of this process.
-func probe(ctx context.Context, program string) error {
+func probe(ctx context.Context, program string, format int) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	at := slices.Index(os.Args, foregroundCommand)
 	if at < 0 {
 		return errors.New("it is not a process of its own")
 	}
-	cmd := exec.CommandContext(ctx, program, slices.Insert(slices.Clone(os.Args), at+1, fmt.Sprintf("--%s=%d", canResumeFlag, inplace.Format))[1:]...) //nolint:gosec // only root and the server's account can name the program
+	cmd := exec.CommandContext(ctx, program, slices.Insert(slices.Clone(os.Args), at+1, fmt.Sprintf("--%s=%d", canResumeFlag, format))[1:]...) //nolint:gosec // only root and the server's account can name the program
 	cmd.Env, cmd.WaitDelay = nextEnvironment(), time.Second
 	out, err := cmd.Output()
 	var exit *exec.ExitError
 	switch {
 	case errors.As(err, &exit) && exit.ExitCode() == cmdutil.ExitUsage:
-		return errors.New("the next zkctl cannot take over connections")
+		return errOtherFormat
 	case errors.As(err, &exit):
 		said := strings.TrimPrefix(strings.TrimSpace(string(exit.Stderr)), "zkctl: ")
 		return fmt.Errorf("the next zkctl would not start: %s%s", strings.ReplaceAll(said, "\n", "; "), correctThat)
@@ -166,8 +174,8 @@ func probe(ctx context.Context, program string) error {
 
 // answerProbe is the other side of probe.
 func (o *serverOptions) answerProbe(cfg *config.Config, format int) error {
-	if format != inplace.Format {
-		return cmdutil.Usagef("this zkctl takes over connections in format %d, and not %d", inplace.Format, format)
+	if format < inplace.OldestFormat || format > inplace.Format {
+		return cmdutil.Usagef("this zkctl takes over connections in formats %d to %d, and not %d", inplace.OldestFormat, inplace.Format, format)
 	}
 	if err := server.Check(cfg); err != nil {
 		return err
@@ -205,5 +213,5 @@ func (r *restarter) exec(ctx context.Context, pid *daemon.PIDFile, log *slog.Log
 	}
 	tuning.Step("close")
 	r.suspended.PIDFile, r.suspended.Unit = pid.Descriptor(), r.unit()
-	return r.suspended.Exec(program, slices.Concat([]string{program}, os.Args[1:]), nextEnvironment())
+	return r.suspended.Exec(program, int(r.format.Load()), slices.Concat([]string{program}, os.Args[1:]), nextEnvironment())
 }
