@@ -47,6 +47,9 @@ func (p *Peer) commit(ps []zab.Proposal) {
 		part := ps[:p.untilSync(ps)]
 		if len(part) > 0 {
 			p.whenRebased(func() { p.machine.Commit(part) })
+			if p.place.Role != zab.Leading { // a leader proposes only while it has room
+				p.backlog.add(part)
+			}
 			p.applied = part[len(part)-1].Zxid
 			p.committed(part)
 		}

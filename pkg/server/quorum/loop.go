@@ -63,6 +63,7 @@ type Peer struct {
 	failedJoins int               // consecutive failed attempts to join a leader
 	failure     error             // why the loop must end
 	handingOver chan<- error      // answer to HandOver; nil if there is none to give
+	backlog     backlog           // of a learner; the reader of its link uses it too
 	history     History           // nil: learners before the window get snapshots
 	counts      counters
 
@@ -97,6 +98,8 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 		zab: z, links: map[zab.Sid]*link{}, members: cfg.membership(), history: cfg.History,
 		followed: map[zab.Sid]time.Time{},
 	}
+	p.backlog.machine, _ = machine.(applier)
+	p.backlog.limit = int64(cfg.QueueBytes)
 	p.helpers = helpersOf(machine)
 	p.inbox = newInbox(p.helpers, p.process)
 	p.version.Store(int64(p.members.Version))

@@ -37,6 +37,9 @@ func (p *Peer) read(l *link, limit int) error {
 	defer r.pause()
 	var scanner packetScanner
 	for {
+		if !r.awaitMachine() {
+			return nil
+		}
 		var err error
 		if r.burst.packets, err = scanner.scan(l.in, limit, r.burst.packets); err != nil {
 			return err
