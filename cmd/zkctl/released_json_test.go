@@ -53,7 +53,7 @@ func jsonAnswers() map[string][]any {
 		"rename":                    {setup.HostChangeReport{}, install.Event{}},
 		"replace":                   {setup.HostChangeReport{}, install.Event{}},
 		"restart":                   {setup.ServiceReport{}, install.Event{}},
-		"recover":                   {data.RecoverReport{}, install.Event{}},
+		"recover":                   {data.RecoverReport{}, []data.RevokedServer{}, install.Event{}},
 		"restore":                   {data.RestoreReport{}, install.Event{}},
 		"rollback":                  {setup.UpgradeReport{}, install.Event{}},
 		"server check":              {readiness.Report{}},

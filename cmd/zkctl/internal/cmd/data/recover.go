@@ -50,7 +50,12 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "`NAME` use this host's data (default the newest)", Destination: &o.from},
 			&cli.BoolFlag{Name: "revoke", Usage: "show what both sides have, and let given-up servers serve again", Destination: &o.revokes},
 			o.BinaryFlag("binary to install")),
-		Action: hostrun.NoArguments("recover", "--from names the host whose data to use", o.run),
+		Action: func(c *cli.Context) error {
+			if err := o.checkRevoke(c); err != nil {
+				return err
+			}
+			return hostrun.NoArguments("recover", "--from names the host whose data to use", o.run)(c)
+		},
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
@@ -41,11 +43,18 @@ type RevokedServer struct {
 	RecoveredZxid inspect.Zxid `json:"recovered_zxid,omitzero"` // the last one there, at StoppedAt
 }
 
+// checkRevoke refuses the flags that only a recovery has.
+func (o *recoverOptions) checkRevoke(c *cli.Context) error {
+	for _, name := range []string{"from", "binary", "revert", "break-lock", "timeout", "verbose"} {
+		if o.revokes && c.IsSet(name) {
+			return cmdutil.Usagef("--revoke takes no --%s", name)
+		}
+	}
+	return nil
+}
+
 // revoke shows what the given-up servers and the recovered ones have, and lets the former serve again.
 func (o *recoverOptions) revoke(ctx context.Context) error {
-	if o.from != "" {
-		return cmdutil.Usagef("--revoke keeps the data of all servers, so it takes no --from")
-	}
 	console := ui.NewConsole(o.Env, o.Output)
 	defer console.Close()
 	each, done, err := o.eachHost(console)
@@ -91,8 +100,8 @@ func (o *recoverOptions) eachHost(console *ui.Console) (each func(context.Contex
 		return nil, nil, err
 	}
 	dialer := o.Dialer(console, nil)
-	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(false)}.Connect
-	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), FollowMembers: o.Warner(console), Connect: connect}
+	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
+	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Parallel: o.Parallel, FollowMembers: o.Warner(console), Connect: connect}
 	return func(ctx context.Context, task hostTask) error {
 		var mu sync.Mutex
 		var errs []error
