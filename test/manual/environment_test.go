@@ -52,6 +52,7 @@ func variables() []variableGroup {
 			{"GOMEMLIMIT", "as for any Go program. If it is set, the server does not derive it from its [memory limits](../troubleshoot.md#memory)"},
 			{"NOTIFY_SOCKET", "set by systemd. A server, `lock`, `elect` and `register` report there when they are ready"},
 			{"WATCHDOG_USEC WATCHDOG_PID", "set by systemd for a unit with `WatchdogSec`. The server then reports that it is alive"},
+			{"CREDENTIALS_DIRECTORY XDG_RUNTIME_DIR", "set by systemd. A server needs them to tell whether it can [restart in place](rare-cases.md#restarts-that-close-connections)"},
 		}},
 		{"Terminal and files", "", [][2]string{
 			{"NO_COLOR", "any value turns off colors"},

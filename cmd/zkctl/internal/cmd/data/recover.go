@@ -48,7 +48,7 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 			"If the recovery was a mistake or a rehearsal, --revoke with the former inventory lets the given-up servers serve their own data again.",
 		Flags: append(o.FlagsWithout("only"), o.YesFlag(), o.DryRunFlag(),
 			&cli.StringFlag{Name: "from", Usage: "`NAME` use this host's data (default the newest)", Destination: &o.from},
-			&cli.BoolFlag{Name: "revoke", Usage: "show what both sides have, and let given-up servers serve again", Destination: &o.revokes},
+			&cli.BoolFlag{Name: "revoke", Usage: "let given-up servers serve their data again", Destination: &o.revokes},
 			o.BinaryFlag("binary to install")),
 		Action: func(c *cli.Context) error {
 			if err := o.checkRevoke(c); err != nil {
