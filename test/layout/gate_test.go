@@ -14,7 +14,7 @@ import (
 // has admitted the inventory. This test keeps a new command from opening connections of its own.
 func TestCommandsPassTheGate(t *testing.T) {
 	allowed := []string{
-		"options.go", "session.go", "purge_hosts.go", "backups.go", // they hand the connections to package install
+		"options.go", "session.go", "purge_hosts.go", "recover_revoke.go", "backups.go", // they hand the connections to package install
 		"adopt.go", "doctor.go", "inventory_pull.go", "readers.go", // they read logs and settings, but no data
 		"reach.go", // it only opens tunnels
 	}
