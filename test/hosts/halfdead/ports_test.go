@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
@@ -37,7 +38,7 @@ func TestPortsOpenAgain(t *testing.T) {
 			rule(t, e, sid, "del"+closed)
 		}
 		began := time.Now()
-		must(t, await(ctx, "a new leader", func() bool { return serveAfter(ctx, e, before, quorum) }))
+		serveAfter(t, e, before, quorum)
 		took = append(took, time.Since(began).Round(100*time.Millisecond))
 		rule(t, e, last, "del"+closed)
 	}
@@ -59,16 +60,20 @@ func TestFavoriteWithoutLink(t *testing.T) {
 		rule(t, e, favorite, fmt.Sprint(verb, " to ", e.net.Node(follower).Addr, " blackhole"))
 		rule(t, e, follower, fmt.Sprint(verb, " to ", e.net.Node(favorite).Addr, " blackhole"))
 	}
+	mode := func(sid int) string {
+		a, _ := hostclient.Srvr(ctx, e.net.Node(0), e.addr(sid), answerLimit) // it may not serve
+		return string(a.Mode)
+	}
 	block("add")
 	testutil.AppendFile(t, e.servers[favorite].path("zoo.cfg"), "leaderPriority=10\n")
 	must(t, e.run(favorite))
 	must(t, await(ctx, "the leader to ask its followers", func() bool {
 		log, _ := os.ReadFile(e.servers[before.sid].path("server.log")) // or else the time runs out
-		return bytes.Count(log, []byte("a higher leaderPriority")) > 1 || e.srvr(ctx, favorite).Mode == "leader"
+		return bytes.Count(log, []byte("a higher leaderPriority")) > 1 || mode(favorite) == "leader"
 	}))
-	if mode := e.srvr(ctx, follower).Mode; mode != "follower" || e.srvr(ctx, favorite).Mode == "leader" {
-		t.Fatalf("the favorite has taken over; the server that cannot reach it has the mode %q", mode)
+	if got := mode(follower); got != "follower" || mode(favorite) == "leader" {
+		t.Fatalf("the favorite has taken over; the server that cannot reach it has the mode %q", got)
 	}
 	block("del")
-	must(t, await(ctx, "the favorite to lead", func() bool { return e.srvr(ctx, favorite).Mode == "leader" }))
+	must(t, await(ctx, "the favorite to lead", func() bool { return mode(favorite) == "leader" }))
 }
