@@ -15,13 +15,13 @@ import (
 const variable = "ZKCTL_RESTART_STATE"
 
 // Exec replaces this process by a program, which gets the state with [Inherit]. After an error the process must end.
-func (s *State) Exec(program string, format int, argv, env []string) error {
+func (s *State) Exec(program string, argv, env []string) error {
 	f, err := memoryFile()
 	if err != nil {
 		return fmt.Errorf("create a file in memory: %w", err)
 	}
 	defer f.Close()
-	if err := s.Encode(f, format); err != nil {
+	if err := s.Encode(f); err != nil {
 		return fmt.Errorf("write the state of the connections: %w", err)
 	}
 	fds := []int{int(f.Fd()), s.PIDFile}

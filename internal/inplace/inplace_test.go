@@ -32,7 +32,7 @@ func sample() *State {
 // testdata/format-1 is what the first program with this format wrote. It never changes.
 func TestFormat(t *testing.T) {
 	var now bytes.Buffer
-	testutil.Must(t, sample().Encode(&now, Format))
+	testutil.Must(t, sample().Encode(&now))
 	for name, text := range map[string][]byte{"this program": now.Bytes(), "format 1": testutil.ReadFile(t, "testdata/format-1")} {
 		if got, err := Decode(bytes.NewReader(text)); err != nil || !reflect.DeepEqual(got, sample()) {
 			t.Errorf("%s: %+v, %v", name, got, err)
@@ -52,7 +52,11 @@ func TestWatchesInOldestFormat(t *testing.T) {
 	want := session.Watches
 	session.Number, session.Watches, s.Watched = 2, nil, []Watched{{want[0], []uint32{1, 2}}, {Watch{"/other", 1}, []uint32{1}}}
 	var text bytes.Buffer
-	testutil.Must(t, s.Encode(&text, OldestFormat))
+	testutil.Must(t, s.Encode(&text))
+	testutil.Contains(t, text.String(), "zkctl restart 2\n")
+	text.Reset()
+	ListWatches(s)
+	testutil.Must(t, s.Encode(&text))
 	testutil.Contains(t, text.String(), "zkctl restart 1\n")
 	got, err := Decode(&text)
 	if err != nil || got.Watched != nil || !reflect.DeepEqual(got.Conns[1].Session.Watches, want) {

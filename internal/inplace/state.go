@@ -23,7 +23,6 @@ import (
 )
 
 // Format is the version of [State]. A field may be added if a program that ignores it, or finds it zero, is still right.
-// A program writes OldestFormat for one that reads no other.
 const (
 	Format       = 2
 	OldestFormat = 1 // each session lists its watches
@@ -113,13 +112,13 @@ type Watch struct {
 }
 
 // A Watched is a watch that some sessions have. Many clients often watch the same znodes, so each path is written once.
-type Watched struct {
-	Watch
-	By []uint32 // see Session.Number; some of them may not be passed on
+type Watched = struct {
+	Watch Watch
+	By    []uint32 // see Session.Number; some of them may not be passed on
 }
 
-// listWatches moves the watches to their sessions.
-func (s *State) listWatches() {
+// ListWatches moves the watches to their sessions, for a program that reads only OldestFormat.
+func ListWatches(s *State) {
 	sessions := make(map[uint32]*Session)
 	for _, c := range s.Conns {
 		if c.Session != nil {
@@ -138,10 +137,11 @@ func (s *State) listWatches() {
 
 func header(format int) string { return fmt.Sprintf("zkctl restart %d\n", format) }
 
-// Encode writes the state in a format.
-func (s *State) Encode(w io.Writer, format int) error {
-	if format == OldestFormat {
-		s.listWatches()
+// Encode writes the state, in the oldest format that can hold it.
+func (s *State) Encode(w io.Writer) error {
+	format := OldestFormat
+	if len(s.Watched) > 0 {
+		format = Format
 	}
 	if _, err := io.WriteString(w, header(format)); err != nil {
 		return err

@@ -177,7 +177,7 @@ func (p *Pipeline) resumeWatches() {
 			for _, w := range part {
 				for _, number := range w.By {
 					if c := h.numbered[number]; c != nil {
-						p.watches.AddKind(w.Path, c, watch.Kind(w.Kind))
+						p.watches.AddKind(w.Watch.Path, c, watch.Kind(w.Watch.Kind))
 					}
 				}
 			}

@@ -377,6 +377,8 @@ func TestLastRelease(t *testing.T) {
 	last := ensemble.Released(t, releases[len(releases)-1])
 	e := startProgram(t, last)
 	u := connect(t, e.Addr(1), client.Config{})
+	_, err := u.AddWatch(t.Context(), "/", true)
+	testutil.Must(t, err)
 	for i, program := range []string{ensemble.Binary(t), last} {
 		testutil.Must(t, restartWith(t, e, program))
 		ensemble.Eventually(t, "the restart with "+program, func() bool {
@@ -391,6 +393,9 @@ func TestLastRelease(t *testing.T) {
 		}
 		if !u.kept(t) {
 			t.Fatalf("the restart with %s has closed the connection", program)
+		}
+		if n := e.Status(1).Watches; n != 1 {
+			t.Fatalf("the restart with %s has left %d of 1 watches", program, n)
 		}
 	}
 }

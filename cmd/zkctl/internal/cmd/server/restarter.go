@@ -51,7 +51,7 @@ type restarter struct {
 	reread  func() (*config.Config, error) // returns the next one
 
 	program   atomic.Pointer[string] // the next one; nil until a restart is asked for
-	format    atomic.Int64           // of the state that it reads
+	older     atomic.Bool            // it reads only the oldest format
 	suspended *inplace.State         // set when the server has ended for it
 }
 
@@ -123,13 +123,11 @@ func (r *restarter) begin(ctx context.Context, srv *server.Server, program strin
 	if !r.program.CompareAndSwap(nil, &program) {
 		return errors.New("it is restarting already" + tryMark + "zkctl server status")
 	}
-	format := inplace.Format
-	err := probe(ctx, program, format)
-	if errors.Is(err, errOtherFormat) {
-		format = inplace.OldestFormat
-		err = probe(ctx, program, format)
+	err := probe(ctx, program, inplace.Format)
+	if r.older.Store(errors.Is(err, errOtherFormat)); r.older.Load() {
+		err = probe(ctx, program, inplace.OldestFormat)
 	}
-	if r.format.Store(int64(format)); err == nil {
+	if err == nil {
 		err = srv.Suspend(ctx)
 	}
 	if err != nil {
@@ -212,6 +210,9 @@ func (r *restarter) exec(ctx context.Context, pid *daemon.PIDFile, log *slog.Log
 		return nil
 	}
 	tuning.Step("close")
+	if r.older.Load() {
+		inplace.ListWatches(r.suspended)
+	}
 	r.suspended.PIDFile, r.suspended.Unit = pid.Descriptor(), r.unit()
-	return r.suspended.Exec(program, int(r.format.Load()), slices.Concat([]string{program}, os.Args[1:]), nextEnvironment())
+	return r.suspended.Exec(program, slices.Concat([]string{program}, os.Args[1:]), nextEnvironment())
 }
