@@ -3,7 +3,6 @@ package halfdead
 import (
 	"bytes"
 	"flag"
-	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -56,17 +55,21 @@ func TestFavoriteWithoutLink(t *testing.T) {
 	must(t, err)
 	favorite, follower := 1+before.sid%3, 1+(before.sid+1)%3
 	e.servers[favorite].kill()
-	block := func(verb string) {
-		rule(t, e, favorite, fmt.Sprint(verb, " to ", e.net.Node(follower).Addr, " blackhole"))
-		rule(t, e, follower, fmt.Sprint(verb, " to ", e.net.Node(favorite).Addr, " blackhole"))
-	}
 	mode := func(sid int) string {
 		a, _ := hostclient.Srvr(ctx, e.net.Node(0), e.addr(sid), answerLimit) // it may not serve
 		return string(a.Mode)
 	}
-	block("add")
 	testutil.AppendFile(t, e.servers[favorite].path("zoo.cfg"), "leaderPriority=10\n")
 	must(t, e.run(favorite))
+	must(t, await(ctx, "the favorite to follow", func() bool { return mode(favorite) == "follower" }))
+	block := func(verb string) {
+		for from, to := range map[int]int{favorite: follower, follower: favorite} {
+			address := e.net.Node(to).Addr.String()
+			rule(t, e, from, verb+" to "+address+" blackhole")
+			must(t, e.net.Node(from).Command(ctx, "ss", "--kill", "dst", address).Run()) // as keepalive would after a minute
+		}
+	}
+	block("add")
 	must(t, await(ctx, "the leader to ask its followers", func() bool {
 		log, _ := os.ReadFile(e.servers[before.sid].path("server.log")) // or else the time runs out
 		return bytes.Count(log, []byte("a higher leaderPriority")) > 1 || mode(favorite) == "leader"
