@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -193,7 +194,7 @@ func groups(t *testing.T, e *ensemble.Ensemble) {
 	m.replace(m.lines("group.1=2:1", "group.2=3:4", "group.3=5", "weight.4=3"))
 	text := []string{"group.1=1:2", "group.2=3:4", "group.3=5", "weight.1=1", "weight.2=1", "weight.3=1", "weight.4=3", "weight.5=1"}
 	m.lists(text...)
-	if _, err := m.IncrementalReconfig(nil, []string{"5"}, -1); err != zk.ErrBadArguments {
+	if _, err := m.IncrementalReconfig(nil, []string{"5"}, -1); !errors.Is(err, zk.ErrBadArguments) {
 		t.Errorf("one by one: %v", err)
 	}
 
