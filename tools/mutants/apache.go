@@ -73,7 +73,7 @@ func ofFiles() []mutant {
 		{"a failed truncation is ignored", quorum + "/disk.go", `return fmt.Errorf("truncate the log after %s: %w", *j.truncate, err)`, "return nil", quorum, "^TestDiskOrder$"},
 		{"the log continues after a failed truncation", storage + "/truncate.go", `return s.fail(fmt.Errorf("truncate to 0x%x: %w", zxid, err))`, `return fmt.Errorf("truncate to 0x%x: %w", zxid, err)`, storage, "^TestTruncateWithFailingDisk$"},
 		{"an empty log file stops the start", storage + "/logreader.go", "\t\tl.err = io.EOF\n\t\treturn nil\n\tcase err != nil:", "\t\tl.err = l.damage(FlawHeader)\n\t\treturn nil\n\tcase err != nil:", storage, "^TestDamage$"},
-		{"a truncation leaves newer snapshots", storage + "/truncate.go", "if f.Zxid > zxid || all && f.Zxid != zxid {", "if all && f.Zxid != zxid {", storage, "^TestTruncate$"},
+		{"a truncation leaves newer snapshots", storage + "/truncate.go", "if (f.Zxid > zxid || all) && (!installs || f.Zxid != k.in.zxid) {", "if installs && (f.Zxid > zxid || all) && f.Zxid != k.in.zxid {", storage, "^TestTruncate$"},
 		{"a snapshot changes while it is written", tree + "/snapshot.go", "\tt.current.Add(1)\n", "", tree, "^TestSnapshotsWhileWriting$"},
 		{"an ACL that a snapshot lacks is never repaired", tree + "/apply.go", "if n.acl() == t.acls.closed {", "if n.acl() == t.acls.closed && n.Czxid() < 0 {", tree, "^TestReplayOverFuzzySnapshot$"},
 		{"a repeated delete does not update the parent's pzxid", tree + "/apply.go", "\tif zxid > parent.Pzxid() {", "\tif _, ok := t.find(path); ok && zxid > parent.Pzxid() {", tree, "^TestAgainstModel$"},
