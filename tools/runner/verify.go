@@ -11,6 +11,9 @@ import (
 // verifyTime is how long verify may take after a change to one side.
 const verifyTime = 15 * time.Minute
 
+// plannedTime is how much of it verify fills by the times of the table, which leave out compiling.
+const plannedTime = 12 * time.Minute
+
 // verify runs the suites that a change concerns: the short ones whole, and of the long ones the fixed part and a sample.
 func (r *runner) verify(ctx context.Context) error {
 	changed, err := r.changedFiles()
@@ -74,7 +77,7 @@ func (r *runner) planVerify(changed []string, entries map[string]entry) (tasks [
 	r.random().Shuffle(len(optional), func(i, j int) { optional[i], optional[j] = optional[j], optional[i] })
 	var dropped []string
 	for _, t := range optional {
-		if estimate(append(tasks, t)) <= verifyTime {
+		if estimate(append(tasks, t)) <= plannedTime {
 			tasks = append(tasks, t)
 		} else {
 			dropped = append(dropped, t.name)
