@@ -52,7 +52,7 @@ func (c *Conn) Connect(ctx context.Context, frame []byte) error {
 	c.p.stats.Received.Add(1)
 	late := time.NewTimer(time.Duration(h.reply.Timeout) * time.Millisecond)
 	defer late.Stop()
-	if err := c.openSession(cur, h); err != nil { // from now on, h belongs to the goroutine that accepts or refuses it
+	if err := c.openSession(cur, h); err != nil {
 		return err
 	}
 	select {
@@ -216,25 +216,27 @@ func (c *Conn) endResume(valid bool) {
 
 func (c *Conn) accept(h *handshake) {
 	pw := session.Password(h.reply.SessionID)
-	h.reply.Password = pw[:]
-	c.sessionTimeout.Store(int64(h.reply.Timeout))
-	c.answerConnect(h)
+	reply := h.reply
+	reply.Password = pw[:]
+	c.sessionTimeout.Store(int64(reply.Timeout))
+	c.answerConnect(reply)
 	h.done <- nil
 }
 
 // refuse tells the client that its session does not exist any more. It returns the error
 // for the log.
 func (c *Conn) refuse(h *handshake, reason string) error {
-	h.reply.Timeout, h.reply.SessionID = 0, 0
-	h.reply.Password = make([]byte, proto.PasswordSize)
-	c.answerConnect(h)
+	reply := h.reply
+	reply.Timeout, reply.SessionID = 0, 0
+	reply.Password = make([]byte, proto.PasswordSize)
+	c.answerConnect(reply)
 	return fmt.Errorf("session %s refused: %s", sessionText(h.req.SessionID), reason)
 }
 
-func (c *Conn) answerConnect(h *handshake) {
+func (c *Conn) answerConnect(reply proto.ConnectResponse) {
 	c.out.Frame(func(b []byte) []byte {
 		at := len(b)
-		b = h.reply.Append(b)
+		b = reply.Append(b)
 		c.p.responded(len(b) - at)
 		return b
 	})
@@ -244,7 +246,8 @@ func (c *Conn) answerConnect(h *handshake) {
 	c.stat.lastResponse.Store(int64(c.p.clock()))
 }
 
-// A handshake waits until the session has been created or revalidated.
+// A handshake waits until the session has been created or revalidated. After begin, another goroutine
+// can end it at any moment, so req and reply do not change any more.
 type handshake struct {
 	req        proto.ConnectRequest
 	reply      proto.ConnectResponse

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -269,6 +270,25 @@ func TestTermEndsInHandshake(t *testing.T) {
 	c.none()
 	if err := c.sendAs(1, proto.OpSetData, setData("/", "", -1)); !errors.Is(err, errNotServing) {
 		t.Errorf("a write of an ended term: %v", err)
+	}
+}
+
+// TestRefusalDuringHandshake lets the leader's answer to an earlier connection arrive while a
+// session is resumed. It is for the race detector.
+func TestRefusalDuringHandshake(t *testing.T) {
+	f := leader(t, nil)
+	first := f.connect().resp
+	for range 200 {
+		c, done := f.dial(), make(chan error, 1)
+		go func() { done <- c.handshake(first.SessionID, first.Password, 0) }()
+		for len(done) == 0 {
+			f.p.Revalidated(first.SessionID, false)
+			runtime.Gosched()
+		}
+		if err := <-done; (err == nil) != (c.resp.SessionID == first.SessionID) {
+			t.Fatalf("the handshake ends with %v, and the client gets %+v", err, c.resp)
+		}
+		c.c.Close()
 	}
 }
 
