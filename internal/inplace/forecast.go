@@ -44,6 +44,6 @@ type Load struct {
 // Pause estimates how long the clients of a server wait. The figures are those of a slow machine.
 func (l Load) Pause() time.Duration {
 	const ns, us = time.Nanosecond, time.Microsecond
-	return 100*time.Millisecond + time.Duration(l.Znodes)*2*us + time.Duration(l.Bytes)*2*ns + time.Duration(l.Replay)*3*us +
-		time.Duration(l.Connections)*100*us + time.Duration(l.Watches)*800*ns + time.Duration(l.WatchedPaths)*3*us
+	return 80*time.Millisecond + time.Duration(l.Znodes)*2*us + time.Duration(l.Bytes)*2*ns + time.Duration(l.Replay)*2*us +
+		time.Duration(l.Connections)*140*us + time.Duration(l.Watches)*170*ns + time.Duration(l.WatchedPaths)*4500*ns
 }

@@ -1,11 +1,16 @@
 package server
 
 import (
+	"math"
+	"path/filepath"
 	"slices"
 	"sort"
+	"sync/atomic"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
@@ -19,11 +24,21 @@ type diskLog struct {
 	// If the log is deleted, they are not anywhere else.
 	recent   []storage.Record
 	replaced int64 // see pipeline.Pipeline.Applied
+
+	size   atomic.Int64 // see storage.Store.LogSize; as of the last Append
+	rollAt atomic.Int64 // set it to nextZxid to get a new file; it is then set to the zxid that begins that
 }
+
+// nextZxid stands for the next transaction that is logged.
+const nextZxid = math.MaxInt64
 
 // Append implements [quorum.Log].
 func (l *diskLog) Append(ps []zab.Proposal) error {
-	if l.pipeline.RollWanted() || l.maxSize > 0 && l.store.LogSize() > l.maxSize {
+	asked := len(ps) > 0 && l.rollAt.Load() == nextZxid
+	if asked {
+		l.rollAt.Store(int64(ps[0].Zxid))
+	}
+	if l.pipeline.RollWanted() || asked || l.maxSize > 0 && l.store.LogSize() > l.maxSize {
 		if err := l.store.Roll(); err != nil {
 			return err
 		}
@@ -37,7 +52,21 @@ func (l *diskLog) Append(ps []zab.Proposal) error {
 	if err != nil {
 		l.recent = l.recent[:before]
 	}
+	l.size.Store(l.store.LogSize())
 	return err
+}
+
+// toRead returns how many bytes of the logs a start would read now. It may be called from any goroutine.
+func (l *diskLog) toRead(dataLogDir string) (size int64, err error) {
+	_, logs, err := storage.List(disk.OS{}, filepath.Join(dataLogDir, storage.VersionDir))
+	if written := l.size.Load(); written > 0 && len(logs) > 0 {
+		logs[len(logs)-1].Size = written // without its padding
+	}
+	first := logwalk.FirstLog(len(logs), func(i int) int64 { return logs[i].Zxid }, l.store.Stats().LastSnapshot.Zxid)
+	for _, f := range logs[first:] {
+		size += f.Size
+	}
+	return size, err
 }
 
 // forgetApplied removes the records that the tree has from l.recent.

@@ -9,13 +9,17 @@ import (
 	"github.com/zkctl/zkctl/internal/inplace"
 	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/pkg/server/front"
+	"github.com/zkctl/zkctl/pkg/server/internal/claim"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
+	"github.com/zkctl/zkctl/pkg/server/quorum"
+	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
 // How long a restart in place waits before it goes on, and closes the connections that lag.
 const (
 	handshakePatience = 200 * time.Millisecond // for connections that were just accepted; only new clients wait meanwhile
 	followPatience    = time.Second            // for the next leader, after this server has handed over
+	rollPatience      = 2 * time.Second        // for the first transaction of a new log file; no client waits meanwhile
 	answerPatience    = time.Second            // for the answers to requests that were read
 )
 
@@ -43,7 +47,7 @@ func (s *Server) Suspend(ctx context.Context) error {
 	if err := s.Alive(limited); err != nil {
 		return err
 	}
-	if err := p.pipeline.ShortenReplay(); err != nil {
+	if err := s.shortenStart(ctx, p); err != nil {
 		s.log.Warn("no snapshot was written before the restart, so that takes longer", "err", err)
 	}
 	select {
@@ -54,6 +58,34 @@ func (s *Server) Suspend(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// muchLog is the size of logs, in bytes, from which on a restart in place does not let the next start read them.
+const muchLog = 16 << 20
+
+// shortenStart writes a snapshot if the next start would otherwise spend much time on the log. Clients are served meanwhile.
+//
+// A start reads the whole file in which the transactions after the snapshot begin. So a large one must end before the snapshot.
+func (s *Server) shortenStart(ctx context.Context, p *parts) error {
+	if size, err := p.log.toRead(s.cfg.DataLogDir); err != nil || size <= muchLog {
+		return errors.Join(err, p.pipeline.ShortenReplay())
+	}
+	p.log.rollAt.Store(nextZxid)
+	// Only a transaction begins a file, and the ensemble may be idle. This one changes nothing: no session has that id.
+	r := quorum.Request{Session: s.cfg.MyID<<56 | 1, Cxid: claim.Xid(s.cfg.MyID, 0), Op: claim.Op, Body: claim.Body()}
+	if p.peer == nil || p.peer.Status().Role == zab.Leading {
+		p.pipeline.Request(zab.Sid(s.cfg.MyID), r)
+	} else {
+		p.consensus.Forward(r)
+	}
+	ctx, cancel := context.WithTimeout(ctx, rollPatience)
+	defer cancel()
+	errRoll := s.await(ctx, func(*pipeline.Pipeline) bool {
+		applied, _ := p.pipeline.Applied()
+		return applied >= p.log.rollAt.Load()
+	})
+	_, err := p.pipeline.TakeSnapshot()
+	return errors.Join(errRoll, err)
 }
 
 // pause hands over the leadership, stops reading requests, and answers those that were read.

@@ -314,7 +314,7 @@ func (s *Server) serve(outer context.Context) error {
 		}
 	}
 	run("expiry of certificates", s.watchExpiry)
-	s.parts.Store(&parts{s.cfg, s.consensus, s.pipeline, s.peer})
+	s.parts.Store(&parts{s.cfg, s.consensus, s.pipeline, s.diskLog, s.peer})
 	run("consensus", s.runWithFiles)
 	if s.copying != nil {
 		run("copy", s.copying.watch)
@@ -389,6 +389,7 @@ type parts struct {
 	cfg       *config.Config
 	consensus consensus
 	pipeline  *pipeline.Pipeline
+	log       *diskLog
 	peer      *quorum.Peer // nil when standalone
 }
 

@@ -149,7 +149,7 @@ func (p *Pipeline) fire(res *tree.Result) {
 	for _, e := range res.Events {
 		p.shared.changed(e.Type, e.Path)
 		fired := 0
-		p.watches.Trigger(e.Type, e.Path, func(c *Conn) {
+		p.watchesAt(e.Path).Trigger(e.Type, e.Path, func(c *Conn) {
 			fired++
 			c.event(e.Type, e.Path, res.Zxid, e.ACL)
 		})

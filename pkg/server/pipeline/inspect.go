@@ -54,11 +54,11 @@ func (p *Pipeline) wallTime(ns int64) time.Time {
 func (p *Pipeline) ConnectionCount() int { return p.conns.len() }
 
 // WatchCounts counts the watches set by exists and getData (wchs).
-func (p *Pipeline) WatchCounts() watch.Summary { return p.watches.Summary(watch.Data) }
+func (p *Pipeline) WatchCounts() watch.Summary { return p.allWatches().Summary(watch.Data) }
 
 // WatchCount returns the number of all watches, for mntr (DataTree.java, getWatchCount).
 func (p *Pipeline) WatchCount() int {
-	return p.watches.Count(watch.Data) + p.watches.Count(watch.Child)
+	return p.watches.Count(watch.Data) + p.watches.Count(watch.Child) + int(p.restoring.missing.Load())
 }
 
 // MostWatches returns the session with the most watches, the address of its client, and their number, if it has at least
@@ -84,7 +84,7 @@ func (p *Pipeline) ClientOf(session int64) string {
 // WatchCountBySession returns the number of all watches of each session.
 func (p *Pipeline) WatchCountBySession() map[int64]int {
 	out := make(map[int64]int)
-	for c, n := range p.watches.CountByWatcher() {
+	for c, n := range p.allWatches().CountByWatcher() {
 		out[c.session.Load()] += n
 	}
 	return out
@@ -93,7 +93,7 @@ func (p *Pipeline) WatchCountBySession() map[int64]int {
 // WatchedPaths returns, for each session, the paths watched with exists and getData.
 func (p *Pipeline) WatchedPaths() map[int64][]string {
 	out := make(map[int64][]string)
-	for c, paths := range p.watches.ByWatcher(watch.Data) {
+	for c, paths := range p.allWatches().ByWatcher(watch.Data) {
 		out[c.session.Load()] = paths
 	}
 	return out

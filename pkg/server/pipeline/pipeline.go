@@ -83,7 +83,8 @@ type Pipeline struct {
 	// preparerWaits says that the preparer waits for mu; see preparerLock.
 	preparerWaits atomic.Bool
 
-	watches    *watch.Manager[*Conn]
+	watches    *watch.Manager[*Conn] // read them through watchesAt or allWatches
+	restoring  restoration
 	memory     memory
 	frames     sync.Pool     // of *reusedFrame
 	encoders   sync.Pool     // of *replyEncoder

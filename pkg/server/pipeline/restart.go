@@ -3,9 +3,7 @@ package pipeline
 import (
 	"errors"
 	"maps"
-	"runtime"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/inplace"
@@ -34,6 +32,8 @@ func (p *Pipeline) Forecast(next *inplace.Terms) (f inplace.Forecast) {
 	case cur.OwnersByLink:
 		f.Obstacle = "the leader is a server of Apache ZooKeeper"
 	}
+	all := p.allWatches()
+	p.restoring.paths.Store(int64(all.Summary(watch.Data).Paths + all.Summary(watch.Child).Paths))
 	load := p.loadBesideTree()
 	p.View(func(t *tree.Tree) { load.Znodes, load.Bytes = t.NodeCount(), t.DataSize() })
 	f.Pause = load.Pause()
@@ -59,8 +59,7 @@ func (p *Pipeline) Forecast(next *inplace.Terms) (f inplace.Forecast) {
 
 // loadBesideTree counts what else a restart has to pass on or to load.
 func (p *Pipeline) loadBesideTree() inplace.Load {
-	data, child := p.watches.Summary(watch.Data), p.watches.Summary(watch.Child)
-	load := inplace.Load{Connections: len(p.conns.list()), Watches: data.Watches + child.Watches, WatchedPaths: data.Paths + child.Paths}
+	load := inplace.Load{Connections: p.conns.len(), Watches: p.WatchCount(), WatchedPaths: int(p.restoring.paths.Load())}
 	if !p.replaysMuch() {
 		load.Replay = p.snapshot.replay.Load()
 	}
@@ -144,52 +143,6 @@ func (p *Pipeline) Suspend(st *inplace.State, unapplied []zab.Proposal) map[*Con
 	st.Watched = p.watched()
 	maps.DeleteFunc(sessions, func(c *Conn, _ *inplace.Session) bool { return c.closed.Load() })
 	return sessions
-}
-
-// watched lists the watches of the connections that are passed on.
-func (p *Pipeline) watched() []inplace.Watched {
-	var list []inplace.Watched
-	numbers := make([]uint32, 0, p.watches.Count(watch.Data)+p.watches.Count(watch.Child)) // one array for all
-	p.watches.Each(func(c *Conn, path string, kind watch.Kind) {
-		number, w := c.passedOn.Load(), inplace.Watch{Path: path, Kind: int32(kind)}
-		if number == 0 {
-			return
-		}
-		if len(list) == 0 || list[len(list)-1].Watch != w {
-			list = append(list, inplace.Watched{Watch: w})
-		}
-		numbers = append(numbers, number)
-		last := &list[len(list)-1]
-		last.By = numbers[len(numbers)-len(last.By)-1:]
-	})
-	return list
-}
-
-// resumeWatches gives the connections from before a restart their watches, on all processors.
-func (p *Pipeline) resumeWatches() {
-	h := p.hold.Load()
-	if h == nil || h.restart == nil || len(h.restart.Watched) == 0 {
-		return
-	}
-	var adding sync.WaitGroup
-	for part := range slices.Chunk(h.restart.Watched, 1+len(h.restart.Watched)/runtime.GOMAXPROCS(0)) {
-		adding.Go(func() {
-			for _, w := range part {
-				for _, number := range w.By {
-					if c := h.numbered[number]; c != nil {
-						p.watches.AddKind(w.Watch.Path, c, watch.Kind(w.Watch.Kind))
-					}
-				}
-			}
-		})
-	}
-	adding.Wait()
-	for _, c := range h.numbered {
-		if c.closed.Load() {
-			p.watches.RemoveWatcher(c)
-		}
-	}
-	h.restart.Watched, h.numbered = nil, nil
 }
 
 // suspend describes a held connection, or returns nil if it cannot be passed on; p.mu is locked.

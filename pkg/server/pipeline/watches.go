@@ -83,9 +83,9 @@ func (c *Conn) removeWatches(op proto.Op, d *jute.Decoder) error {
 	}
 	found := false
 	if op == proto.OpCheckWatches {
-		found = c.p.watches.Contains(r.Path, c, kind)
+		found = c.p.watchesAt(r.Path).Contains(r.Path, c, kind)
 	} else {
-		found = c.p.watches.Remove(r.Path, c, kind)
+		found = c.p.watchesAt(r.Path).Remove(r.Path, c, kind)
 	}
 	if !found {
 		return proto.ErrNoWatcher

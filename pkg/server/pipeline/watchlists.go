@@ -19,7 +19,7 @@ type WatchInfo struct {
 // Watches returns all watches, like [watch.Manager.All].
 func (p *Pipeline) Watches() iter.Seq[WatchInfo] {
 	return func(yield func(WatchInfo) bool) {
-		for w := range p.watches.All() {
+		for w := range p.allWatches().All() {
 			if !yield(WatchInfo{w.Watcher.session.Load(), w.Watcher.remote, w.Path, w.Kind}) {
 				return
 			}
@@ -35,7 +35,7 @@ func (p *Pipeline) WatchesBySession() iter.Seq2[int64, []string] {
 		slices.SortFunc(list, func(a, b *Conn) int { return cmp.Compare(uint64(a.session.Load()), uint64(b.session.Load())) })
 		var last int64
 		for _, c := range list {
-			id, paths := c.session.Load(), p.watches.PathsOf(c, watch.Data)
+			id, paths := c.session.Load(), p.allWatches().PathsOf(c, watch.Data)
 			if len(paths) == 0 || id == last { // a session has two connections while the old one closes
 				continue
 			}
@@ -51,7 +51,7 @@ func (p *Pipeline) WatchesBySession() iter.Seq2[int64, []string] {
 func (p *Pipeline) WatchesByPath() iter.Seq2[string, []int64] {
 	return func(yield func(string, []int64) bool) {
 		var ids []int64
-		for path, conns := range p.watches.Paths(watch.Data) {
+		for path, conns := range p.allWatches().Paths(watch.Data) {
 			ids = ids[:0]
 			for _, c := range conns {
 				ids = append(ids, c.session.Load())

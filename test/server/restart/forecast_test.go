@@ -2,9 +2,11 @@ package restart
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +16,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -68,8 +72,47 @@ func TestForecastCountsWatches(t *testing.T) {
 		t.Errorf("the forecast is %v, and the watches alone take %v", got, least)
 	}
 	testutil.Must(t, e.RestartInPlace(1))
-	if kept, watches := u.kept(t), e.Status(1).Watches; !kept || watches != 100_000 {
-		t.Errorf("%d watches after the restart; the client was kept: %t", watches, kept)
+	if !u.kept(t) {
+		t.Error("the client was not kept")
+	}
+	ensemble.Eventually(t, "all watches are back", func() bool { return e.Status(1).Watches == 100_000 })
+}
+
+// The watches are put into the tables while the server serves. The first write fires them all the same.
+func TestWatchesRightAfterRestart(t *testing.T) {
+	e, u := mix{clients: 40, watches: 5000}.server(t)
+	var creates []client.Op
+	for i := 0; i < 5000; i += 50 {
+		creates = append(creates, client.CreateOp(fmt.Sprint("/com.example.orders.Service", i), nil))
+	}
+	restarted := make(chan error, 1)
+	go func() { restarted <- e.RestartInPlace(1) }()
+	ensemble.Eventually(t, "the restart begins", func() bool { return strings.Contains(e.Log(1), "passing the connections on") })
+	_, err := u.Multi(t.Context(), creates...)
+	testutil.Must(t, errors.Join(err, <-restarted))
+	const left = 40 * (5000 - 100)
+	ensemble.Eventually(t, "only the watches that have not fired are left", func() bool { return e.Status(1).Watches == left })
+}
+
+// A start reads the whole file that has the transactions after the newest snapshot.
+func TestLargeLogIsLeft(t *testing.T) {
+	e := ensemble.Start(t, ensemble.Options{Servers: 3, Direct: true, Config: map[string]string{"tickTime": "2000", "forceSync": "no"}})
+	leader := e.WaitLeader()
+	u := connect(t, e.Addr(leader), client.Config{})
+	for range 40 {
+		_, err := u.Set(t.Context(), "/", make([]byte, 500_000), -1)
+		testutil.Must(t, err)
+	}
+	for _, sid := range []int{1 + leader%3, leader} {
+		testutil.Must(t, connect(t, e.Addr(sid), client.Config{}).Sync(t.Context(), "/"))
+		testutil.Must(t, e.RestartInPlace(sid))
+		e.WaitServing(sid)
+		snapshots, _, errData := storage.List(disk.OS{}, filepath.Join(e.Dir(sid), "zkdata", storage.VersionDir))
+		_, logs, errLog := storage.List(disk.OS{}, filepath.Join(e.Dir(sid), "zkdatalog", storage.VersionDir))
+		testutil.Must(t, errors.Join(errData, errLog))
+		if len(logs) < 2 || logs[1].Zxid > snapshots[len(snapshots)-1].Zxid {
+			t.Errorf("server %d has read its large log: it has %v and %v", sid, snapshots, logs)
+		}
 	}
 }
 
