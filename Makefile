@@ -175,7 +175,7 @@ clean: ## remove what the targets made
 .PHONY: api api-add
 api: ## does the code keep what released versions had? Go API, commands, JSON, inventory, metrics, files
 	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl ./pkg/install/internal/apache/migrate \
-	  ./pkg/server/internal/notice ./pkg/install/internal/host/maintain ./pkg/install/internal/spec
+	  ./internal/notice ./pkg/install/internal/host/maintain ./pkg/install/internal/spec
 
 api-add: ## on main: add what is new to the lists of make api
 	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl -args -released.add

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/notice"
 	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/config"
-	"github.com/zkctl/zkctl/pkg/server/internal/notice"
 	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -53,7 +53,8 @@ func (s *Server) newRecoveries(r *storage.Recovered) *recoveries {
 		return cmp.Or(applied, loaded)
 	}
 	outages := notice.LoadOutages(filepath.Join(s.cfg.DataDir, storage.VersionDir, notice.OutagesName), r.Epochs.Current)
-	receiver := &notice.Receiver{ID: int(s.cfg.MyID), Identity: identity, Zxid: zxid, Outages: outages, Conditions: s.conditions, Stop: stop}
+	receiver := &notice.Receiver{ID: int(s.cfg.MyID), Identity: identity, History: rs.history, Zxid: zxid, Outages: outages, Conditions: s.conditions, Stop: stop,
+		Members: func() *zab.Membership { return s.members().Zab() }}
 	if s.cfg.Distributed() {
 		_ = outages.TakeRevocation() // keepOutages tries again, and reports the error
 		if rs.receiver = receiver; outages.GivenUp(history) {
@@ -175,8 +176,8 @@ func (s *Server) sendNotices(ctx context.Context) error {
 
 // noticeFor is called for each vote that arrives.
 func (rs *recoveries) noticeFor(sid zab.Sid, history uint64) []byte {
-	if r := rs.receiver; r != nil && sid >= 0 && history != 0 && history == rs.history() {
-		r.Outages.Heard(int(sid), time.Now())
+	if r := rs.receiver; r != nil {
+		r.HearVote(int(sid), history, time.Now())
 	}
 	if n, givenUp := rs.sender.For(int(sid), history); givenUp {
 		return notice.Frame(n)

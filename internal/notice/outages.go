@@ -96,13 +96,14 @@ func (o *Outages) Joins(epoch int64) {
 	o.state.Joins = epoch
 }
 
-// Heard notes that a member has voted with the history of this one. The file gets that with the next change.
+// Heard notes that a member has voted with the history of this one. The file needs that only if it can matter for an outage.
 func (o *Outages) Heard(id int, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if _, known := o.state.Heard[id]; !known && len(o.state.Heard) >= mostHeard {
 		return
 	}
+	o.changed = o.changed || o.lasts(now) || slices.ContainsFunc(o.state.Outages, func(x outage) bool { return x.To.Add(clockError).After(o.state.Heard[id]) })
 	heard := map[int]time.Time{} // Save may be reading the former one
 	maps.Copy(heard, o.state.Heard)
 	heard[id], o.state.Heard = now, heard
@@ -125,6 +126,13 @@ func (o *Outages) Cover(at, now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.lasts(now) && o.last.Before(at) || slices.ContainsFunc(o.state.Outages, func(x outage) bool { return x.From.Before(at) && at.Before(x.To) })
+}
+
+// ServedAfter reports whether the server is known to have served after a time.
+func (o *Outages) ServedAfter(at time.Time) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.last.After(at)
 }
 
 // GiveUp notes that a history was given up. The note means nothing for another history, so a rejoin or a restore ends it.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,6 +30,7 @@ type Sender struct {
 	Members    func() []config.Server
 	Conditions *condition.Registry
 
+	down      sync.Map    // has the Entries whose servers have answered WasDown
 	contested atomic.Bool // a server has answered Served
 	reported  atomic.Bool // it has set the condition
 }
@@ -52,7 +54,13 @@ func (s *Sender) Servers() []givenup.Server {
 }
 
 func (s *Sender) noticeOf(e givenup.Entry, stop, asks bool) Notice {
-	return Notice{Ensemble: e.Ensemble, History: e.History, ID: e.ID, Age: time.Since(e.At), Stop: stop, Asks: asks, Source: e.Source, Zxid: s.Zxid()}
+	n := Notice{Ensemble: e.Ensemble, History: e.History, ID: e.ID, Age: time.Since(e.At), Stop: stop, Asks: asks, Source: e.Source, Zxid: s.Zxid(), Down: []int{}}
+	for _, other := range s.Entries {
+		if _, down := s.down.Load(other); down && other.History == e.History {
+			n.Down = append(n.Down, other.ID)
+		}
+	}
+	return n
 }
 
 // For returns the notice for a server that has sent a vote with this history, and whether it is given up.
@@ -71,7 +79,7 @@ func (s *Sender) For(id int, history uint64) (Notice, bool) {
 // Run sends notices with ask until ctx ends.
 func (s *Sender) Run(ctx context.Context, ask func(address string, n Notice) Answer) {
 	for {
-		s.round(ask)
+		s.Round(ask)
 		pause := longestPause
 		for _, e := range s.Entries {
 			pause = min(pause, time.Since(e.At)/1000)
@@ -84,12 +92,16 @@ func (s *Sender) Run(ctx context.Context, ask func(address string, n Notice) Ans
 	}
 }
 
-// round asks all servers before it tells any to stop. One may have been down for maintenance during a rehearsal, while the
+// Round asks all servers before it tells any to stop. One may have been down for maintenance during a rehearsal, while the
 // others served.
-func (s *Sender) round(ask func(string, Notice) Answer) {
+func (s *Sender) Round(ask func(string, Notice) Answer) {
 	due := s.due()
 	answers := make([]Answer, len(due))
-	parallel.Do(due, len(due), func(i int, e givenup.Entry) { answers[i] = ask(e.Address(), s.noticeOf(e, false, true)) })
+	parallel.Do(due, len(due), func(i int, e givenup.Entry) {
+		if answers[i] = ask(e.Address(), s.noticeOf(e, false, true)); answers[i] == WasDown {
+			s.down.Store(e, true)
+		}
+	})
 	if slices.Contains(answers, Served) {
 		s.contested.Store(true)
 	}
@@ -98,8 +110,10 @@ func (s *Sender) round(ask func(string, Notice) Answer) {
 		why := ""
 		switch {
 		case answers[i] == WasDown && !s.contested.Load():
-			ask(e.Address(), s.noticeOf(e, true, true)) // the next round shows whether it has stopped
-			continue
+			if ask(e.Address(), s.noticeOf(e, true, true)) != Unproven {
+				continue // the next round shows whether it has stopped
+			}
+			why = "it has served since, and the servers that do not answer may have been serving during the recovery"
 		case answers[i] == WasDown:
 			why = "another one does not"
 		case answers[i] == Served:

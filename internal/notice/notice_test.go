@@ -150,7 +150,7 @@ func TestRound(t *testing.T) {
 				return []config.Server{{Addresses: []config.Address{{Host: c.member, ElectionPort: 3888}}}}
 			}}
 		stops := ""
-		s.round(func(address string, n Notice) Answer {
+		s.Round(func(address string, n Notice) Answer {
 			if n.Stop {
 				stops += address + " "
 			}
@@ -160,14 +160,14 @@ func TestRound(t *testing.T) {
 		if stops != c.stops || set != (c.reports != "") || !strings.Contains(got.Text, c.reports) {
 			t.Errorf("%s: it stops %q, and reports %q", name, stops, got.Text)
 		}
-		if s.round(func(string, Notice) Answer { return Silent }); len(s.Conditions.List()) > 0 {
+		if s.Round(func(string, Notice) Answer { return Silent }); len(s.Conditions.List()) > 0 {
 			t.Errorf("%s: the conflict outlasts the servers", name)
 		}
 	}
 }
 
 func TestReleasedOutagesAreReadWhole(t *testing.T) {
-	for _, file := range testutil.Glob(t, "../../../../test/released/testdata/files/*/operated/"+OutagesName, 1) {
+	for _, file := range testutil.Glob(t, "../../test/released/testdata/files/*/operated/"+OutagesName, 1) {
 		read, err := json.Marshal(LoadOutages(file, 0).state)
 		testutil.Must(t, err)
 		testutil.Contains(t, string(read), strings.Trim(string(testutil.ReadFile(t, file)), "{}\n"))

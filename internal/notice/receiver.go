@@ -2,11 +2,13 @@ package notice
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/pkg/server/condition"
+	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
 // An Identity says which data a server has. Either part is zero if it is unknown.
@@ -19,7 +21,9 @@ type Identity struct {
 type Receiver struct {
 	ID         int
 	Identity   func() Identity
-	Zxid       func() int64 // its last one
+	History    func() uint64 // that part of Identity, which reads no file
+	Zxid       func() int64  // its last one
+	Members    func() *zab.Membership
 	Outages    *Outages
 	Conditions *condition.Registry
 	Stop       func() // ends the service until an operator revokes the recovery
@@ -34,16 +38,35 @@ func (r *Receiver) Hear(n Notice, from string, now time.Time) Answer {
 	}
 	recovered := now.Add(-n.Age)
 	if why := r.doubt(n, recovered, now); why != "" {
-		r.heard.Store(&now)
-		r.Conditions.Set(condition.TwoHistories, "the server at "+from+" has data of this ensemble from a zkctl recover that gave this server up. "+
-			why+", so it goes on", twoHistoriesAdvice)
+		r.contest(why, from, now)
 		return Served
+	}
+	mayHaveServed := func(sid zab.Sid) bool { return int(sid) != r.ID && !slices.Contains(n.Down, int(sid)) }
+	if n.Stop && n.Down != nil && r.Outages.ServedAfter(recovered) && r.Members().HasQuorum(mayHaveServed) {
+		r.contest("This one has served since, and the members that that server does not reach may have been serving at that time", from, now)
+		return Unproven
 	}
 	if n.Stop {
 		r.Outages.GiveUp(n.History, givenup.Stop{At: now.UTC(), Recovered: recovered.UTC(), By: from, Theirs: n.Zxid, Own: r.Zxid()})
 		r.Stop()
 	}
 	return WasDown
+}
+
+// contest reports why this server goes on.
+func (r *Receiver) contest(why, from string, now time.Time) {
+	r.heard.Store(&now)
+	r.Conditions.Set(condition.TwoHistories, "the server at "+from+" has data of this ensemble from a zkctl recover that gave this server up. "+
+		why+", so it goes on", twoHistoriesAdvice)
+}
+
+// HearVote notes a vote of a member, and reports whether it has the history of this server.
+func (r *Receiver) HearVote(id int, history uint64, now time.Time) bool {
+	ours := id >= 0 && history != 0 && history == r.History()
+	if ours {
+		r.Outages.Heard(id, now)
+	}
+	return ours
 }
 
 // doubt returns why this server must not obey a notice, or "".
