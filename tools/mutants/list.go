@@ -13,7 +13,7 @@ const (
 
 // mutants is the list. A name describes what the broken code does.
 func mutants() []mutant {
-	return slices.Concat(ofZab(), ofStorage(), ofMembers(), ofState(), ofApache(), ofHistories(), ofDuplicates(), ofKept())
+	return slices.Concat(ofZab(), ofStorage(), ofMembers(), ofState(), ofApache(), ofHistories(), ofDuplicates(), ofKept(), ofSafety())
 }
 
 func ofZab() []mutant {

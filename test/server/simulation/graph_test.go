@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/zab"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A firewall blocks single ports, unlike world.cuts.
@@ -178,6 +180,29 @@ func TestLeaderThatCannotLead(t *testing.T) {
 	}
 }
 
+// TestPortsOpenAgain closes all quorum ports for 4 to 30 s, and opens those of a quorum.
+func TestPortsOpenAgain(t *testing.T) {
+	var slowest time.Duration
+	for seed := range int64(sample.Or(20, 200)) {
+		inHealthyWorld(t, seed, 3, func(w *world) {
+			for _, from := range w.servers {
+				for _, to := range w.servers {
+					w.firewall.quorum[route{from.host, to.host}] = drops
+				}
+			}
+			w.writeFor(int((4*time.Second + time.Duration(w.rnd.Int63n(int64(26*time.Second)))) / tick))
+			last := zab.Sid(1 + seed%3)
+			maps.DeleteFunc(w.firewall.quorum, func(r route, _ block) bool { return r.to != last })
+			began := time.Now()
+			if !w.writeUntilServed(graphTicks) {
+				w.fault("no service within %v", serveWithin)
+			}
+			slowest = max(slowest, time.Since(began))
+		})
+	}
+	t.Logf("the longest time without service: %v", slowest)
+}
+
 // inHealthyWorld runs a test on an ensemble that serves.
 func inHealthyWorld(t *testing.T, seed int64, size int, test func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
@@ -240,10 +265,17 @@ func (w *world) drawGraph(healthy []int) {
 func (w *world) blocks(l *link) block { return w.firewall.quorum[route{l.learner, l.leader}] }
 
 // tryPorts is called in each tick, and reports the closed quorum ports a second after an election has begun, as package quorum does.
+// It tries them again every second.
 func (s *server) tryPorts() {
 	for _, to := range s.servers {
-		if b := s.firewall.quorum[route{s.host, to.host}]; (b == rejects || b == drops) && slices.ContainsFunc(s.looked, func(at time.Time) bool { return time.Since(at) == time.Second }) {
+		b := s.firewall.quorum[route{s.host, to.host}]
+		switch closed := b == rejects || b == drops; {
+		case closed && slices.ContainsFunc(s.looked, func(at time.Time) bool { return time.Since(at) == time.Second }):
 			s.peer.Unreached(to.sid)
+			s.doubted = append(s.doubted, to.sid)
+		case !closed && to.peer != nil && slices.Contains(s.doubted, to.sid) && time.Now().Nanosecond() < int(tick):
+			s.peer.Reached(to.sid)
+			s.doubted = slices.DeleteFunc(s.doubted, func(sid zab.Sid) bool { return sid == to.sid })
 		}
 	}
 }

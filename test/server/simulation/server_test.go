@@ -26,7 +26,8 @@ import (
 // server is one server of the ensemble: the parts that package quorum drives,
 // and what the simulation itself records about it.
 type server struct {
-	rank int
+	rank    int
+	witness *witness // nil unless the run has a recovery
 	*world
 	sid   zab.Sid
 	host  zab.Sid    // its machine in routes and links: sid, unless it is a twin
@@ -68,6 +69,7 @@ type server struct {
 	delayed  []zab.Proposal // by that
 
 	looked            []time.Time // when it began elections, see tryPorts
+	doubted           []zab.Sid   // whose quorum ports it has found closed
 	withoutHeartbeats bool        // like a server of Apache ZooKeeper
 
 	committedLog []zab.Proposal // what was applied when the server ended
@@ -103,6 +105,9 @@ const dataDir = "/data"
 
 // start boots the server from its disk.
 func (s *server) start() {
+	if s.witness != nil && s.witness.off {
+		return
+	}
 	if s.peer != nil || s.why != "" {
 		s.rejoin()
 		return
@@ -155,6 +160,7 @@ func (s *server) start() {
 		Tuning: s.limits, RequestThrottle: config.RequestThrottle{StallTime: time.Second},
 	}, s.store, r)
 	s.peer, s.place, s.contact, s.down = peer, zab.RoleChange{}, contact{}, make(chan struct{})
+	s.witnessStarts(r.Epochs.Current)
 	s.pipe.SetMembership(list.Text(), list.Version)
 	s.pipe.Start(s)
 	s.files.pipe.Store(s.pipe)
@@ -272,6 +278,7 @@ func (s *server) keep() faultdisk.Keep {
 }
 
 func (s *server) ended() {
+	s.witnessEnds()
 	s.committedLog = upTo(s.log, s.applied)
 	s.pipe, s.store, s.peer, s.jobs, s.held, s.rebasing, s.received, s.syncs = nil, nil, nil, nil, nil, 0, nil, nil
 	s.inbox, s.place, s.slowness.writing = nil, zab.RoleChange{}, nil
@@ -485,6 +492,7 @@ func (s *server) one(j job) error {
 	if err := s.sync(); err != nil {
 		return err
 	}
+	s.witnessJoins(j.Epochs.Accepted)
 	if err := s.store.WriteEpochs(storage.Epochs(*j.Epochs)); err != nil {
 		return err
 	}

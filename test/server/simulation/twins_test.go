@@ -68,6 +68,7 @@ func (s *server) accepts(p zab.Packet, from zab.Sid) bool {
 	if s.peer == nil {
 		return false
 	}
+	s.witnessHears(p)
 	answer, err := s.peer.Screen(s.heard(p))
 	if answer != nil {
 		s.post(route{s.host, from}, *answer)
