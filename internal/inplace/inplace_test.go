@@ -29,7 +29,7 @@ func sample() *State {
 		}}}}
 }
 
-// testdata/format-1 is what the first program with this format wrote. It never changes.
+// Each file in testdata is what the first program with its format wrote. It never changes.
 func TestFormat(t *testing.T) {
 	var now bytes.Buffer
 	testutil.Must(t, sample().Encode(&now))
@@ -54,6 +54,9 @@ func TestWatchesInOldestFormat(t *testing.T) {
 	var text bytes.Buffer
 	testutil.Must(t, s.Encode(&text))
 	testutil.Contains(t, text.String(), "zkctl restart 2\n")
+	if first, err := Decode(bytes.NewReader(testutil.ReadFile(t, "testdata/format-2"))); err != nil || !reflect.DeepEqual(first, s) {
+		t.Errorf("format 2: %+v, %v", first, err)
+	}
 	text.Reset()
 	ListWatches(s)
 	testutil.Must(t, s.Encode(&text))

@@ -50,7 +50,7 @@ func keepConnections(t *testing.T, w *world) {
 	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes", "--revert")
 }
 
-// appliesDropIn checks that a restart gives a server a drop-in, and that the next one is in place again.
+// appliesDropIn checks that a restart gives a server a drop-in, a credential and a group, and that the next one is in place again.
 // Then the server dies after the switch.
 func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 	unit := "zkctl-" + h.Name + ".service"
@@ -62,6 +62,19 @@ func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 	pid := serverPID(t, h)
 	saysNot(t, w.OK(t, restart...).All(), "reconnect,", "must reconnect")
 	says(t, execIn(t, h, "tr '\\0' '\\n' </proc/"+pid+"/environ; systemctl show -p MainPID -p SubState "+unit), "MARK=1", "MainPID="+pid, "SubState=running")
+
+	reload := "cd /etc/systemd/system && %s && systemctl daemon-reload"
+	for _, c := range []struct{ change, look, want string }{
+		{fmt.Sprintf(reload, `mkdir zkctl-.service.d && printf '[Service]\nEnvironment=ALL=1\n' >zkctl-.service.d/all.conf`), "cat environ", "ALL=1"},
+		{fmt.Sprintf(reload, "rm -r zkctl-.service.d && echo old >/etc/secret && echo LoadCredential=secret:/etc/secret >>"+dir+"/mark.conf"), "cat root/run/credentials/" + unit + "/secret", "old"},
+		{"echo new >/etc/secret", "cat root/run/credentials/" + unit + "/secret", "new"},
+		{"groupadd -g 4242 certs && usermod -aG certs $(systemctl show -P User " + unit + ")", "grep ^Groups: status", "4242"},
+	} {
+		execIn(t, h, c.change)
+		w.OK(t, restart...)
+		says(t, execIn(t, h, "cd /proc/"+serverPID(t, h)+" && "+c.look), c.want)
+	}
+	defer execIn(t, h, "groupdel certs")
 
 	execIn(t, h, fmt.Sprintf(`echo Environment=%s=load >>%s/mark.conf && systemctl daemon-reload && systemctl restart %s`, tuning.KillVariable, dir, unit))
 	w.Healthy(t, inv)
