@@ -37,13 +37,13 @@ func (r *Receiver) Hear(n Notice, from string, now time.Time) Answer {
 		return Stranger
 	}
 	recovered := now.Add(-n.Age)
-	if why := r.doubt(n, recovered, now); why != "" {
-		r.contest(why, from, now)
+	if why, cause := r.doubt(n, recovered, now); why != "" {
+		r.contest(why, cause, from, now)
 		return Served
 	}
 	mayHaveServed := func(sid zab.Sid) bool { return int(sid) != r.ID && !slices.Contains(n.Down, int(sid)) }
 	if n.Stop && n.Down != nil && r.Outages.ServedAfter(recovered) && r.Members().HasQuorum(mayHaveServed) {
-		r.contest("This one has served since, and the members that that server does not reach may have been serving at that time", from, now)
+		r.contest("This one has served since, and the members that that server does not reach may have been serving at that time", "", from, now)
 		return Unproven
 	}
 	if n.Stop {
@@ -54,9 +54,9 @@ func (r *Receiver) Hear(n Notice, from string, now time.Time) Answer {
 }
 
 // contest reports why this server goes on.
-func (r *Receiver) contest(why, from string, now time.Time) {
+func (r *Receiver) contest(why string, cause condition.Cause, from string, now time.Time) {
 	r.heard.Store(&now)
-	r.Conditions.Set(condition.TwoHistories, "the server at "+from+" has data of this ensemble from a zkctl recover that gave this server up. "+
+	r.Conditions.SetCaused(condition.TwoHistories, cause, "the server at "+from+" has data of this ensemble from a zkctl recover that gave this server up. "+
 		why+", so it goes on", twoHistoriesAdvice)
 }
 
@@ -70,16 +70,16 @@ func (r *Receiver) HearVote(id int, history uint64, now time.Time) bool {
 }
 
 // doubt returns why this server must not obey a notice, or "".
-func (r *Receiver) doubt(n Notice, recovered, now time.Time) string {
+func (r *Receiver) doubt(n Notice, recovered, now time.Time) (why string, cause condition.Cause) {
 	switch {
 	case r.Outages.Revoked(recovered):
-		return "An operator has revoked that recovery for this one"
+		return "An operator has revoked that recovery for this one", givenup.Void
 	case !r.Outages.Cover(recovered, now):
-		return "This one may have been serving at that time"
+		return "This one may have been serving at that time", ""
 	case n.Source != nil && r.Outages.HeardAfter(*n.Source, recovered):
-		return fmt.Sprintf("Those data are a copy: this one has heard their source, server %d, with the old history since", *n.Source)
+		return fmt.Sprintf("Those data are a copy: this one has heard their source, server %d, with the old history since", *n.Source), givenup.Void
 	}
-	return ""
+	return "", ""
 }
 
 // Expire ends the condition if the notices have ended.

@@ -12,6 +12,9 @@ import (
 // gaveUp returns the name of a server with the data of a recovery that has given s up, or "". A host that is being added again
 // has the epoch of that server.
 func (f Facts) gaveUp(s Server) string {
+	if slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return c.Cause == givenup.Void }) {
+		return ""
+	}
 	return lists.First(f.Servers, func(o Server) bool {
 		rejoined := s.Serves() && o.Serves() && s.Status.Zxid.Epoch() == o.Status.Zxid.Epoch()
 		return !rejoined && slices.ContainsFunc(o.Status.GaveUp, func(g givenup.Server) bool {

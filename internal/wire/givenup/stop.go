@@ -24,3 +24,7 @@ type Stop struct {
 	Theirs    int64     `json:"theirs,string"` // its last zxid; 0 if it did not tell
 	Own       int64     `json:"own,string"`
 }
+
+// Void is the cause of the condition two-histories on a member that knows that it is not given up: the recovery was revoked, or was
+// made on a copy.
+const Void = "recovery-void"
