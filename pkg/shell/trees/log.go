@@ -201,7 +201,7 @@ func reportRange(s *command.Session, a command.Args, root string, read past.Rang
 		start = "from the beginning"
 	}
 	unknown := ""
-	if changes == 0 && cut.byFiles {
+	if cut.byFiles {
 		unknown = "; there may have been earlier ones, which the files do not have"
 	}
 	fmt.Fprintf(s.Err, "%s %s up to %s, from %s%s\n", what, start, command.Describe(read.Until), plaintext.Of(read.Until.From), unknown)
