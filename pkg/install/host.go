@@ -140,6 +140,16 @@ func RecordHere(confDir string, e HistoryEntry) error {
 	return errors.Join(err, f.Close())
 }
 
+// RecordOn is like [RecordHere] for a server on a host.
+func RecordOn(ctx context.Context, host transport.Host, v inventory.Server, e HistoryEntry) error {
+	facts, err := host.Facts(ctx)
+	if err != nil {
+		return err
+	}
+	e.Time, e.Ensemble, e.Host = time.Now().UTC().Truncate(time.Millisecond), v.Ensemble, v.Name
+	return changelog.Append(ctx, driver.Host{Conn: host, Facts: facts}, v, gather.Line(e), false)
+}
+
 // A Listener is a listening TCP socket and its process.
 type Listener struct {
 	Address net.IP

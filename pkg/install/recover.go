@@ -179,7 +179,7 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		return r, err
 	}
 	c, err := recovery.Choose(r.found, from)
-	if err != nil {
+	if err = cmp.Or(err, s.hosts.Decide(ctx, s.checkNoOriginal)); err != nil {
 		return r, err
 	}
 	r.describe(c)
@@ -198,4 +198,16 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		r.Notes = lists.Unique(append(r.Notes, r.whole.Sequence[0].Notes...)) // with the risks of its restarts
 	}
 	return r, err
+}
+
+// checkNoOriginal refuses to recover a copy beside its original. That would be taken for a move, which removes the original's zoo.cfg.
+func (s *Session) checkNoOriginal() {
+	for _, m := range s.hosts.Machines {
+		for _, v := range m.Servers {
+			if others := m.InFormerConfDirs(v); len(others) > 0 && m.Read(v.ConfigFile()) != nil {
+				s.hosts.Fail(&problem.Problem{Op: "recover", On: v.Name, Err: fmt.Errorf("its host has this server twice, in %s and in %s", v.Paths.ConfDir, others[0].Paths.ConfDir),
+					Do: "rehearse on another machine, which cannot reach the original's hosts. If the second directory is left from a move, delete it"})
+			}
+		}
+	}
 }

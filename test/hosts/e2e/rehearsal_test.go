@@ -9,15 +9,14 @@ import (
 	"github.com/zkctl/zkctl/test/freeport"
 )
 
-// rehearse stops all servers, and recovers a copy of the first one, which has its own directory and ports. It returns the desk
-// of the copy, whose server is stopped again.
-func (d *desk) rehearse() *desk {
+// copyFirst stops all servers, and returns the desk of a copy of the first one, which has its own directory.
+func (d *desk) copyFirst(ports []int) *desk {
 	t := d.t
 	t.Helper()
 	d.run(0, "znode create /before x")
 	d.server("stop", 1, 2, 3)
 	c := *d
-	c.home, c.file, c.ports = t.TempDir(), d.beside("copy.yaml"), [][]int{freeport.Many(t, 5), d.ports[1], d.ports[2]}
+	c.home, c.file, c.ports = t.TempDir(), d.beside("copy.yaml"), [][]int{ports, d.ports[1], d.ports[2]}
 	c.base = c.home
 	t.Cleanup(func() { c.zkctl().Try(t, "server", "stop", "--config", c.path(1, "conf/zoo.cfg")) })
 	edits := fmt.Sprintf("s|%s|%s|g", d.home, c.home)
@@ -27,10 +26,17 @@ func (d *desk) rehearse() *desk {
 	testutil.RunIn(t, d.home, "cp", "-a", "zk1", "bin", c.home)
 	testutil.RunIn(t, c.home, "sh", "-c", `grep -rIlF "$1" zk1 | xargs sed -i "$2"`, "sh", d.home, edits)
 	c.write("", "23")
+	return &c
+}
+
+// rehearse recovers such a copy with its own ports, and stops it again.
+func (d *desk) rehearse() *desk {
+	d.t.Helper()
+	c := d.copyFirst(freeport.Many(d.t, 5))
 	c.run(0, "recover --yes")
 	c.run(0, "znode create /rehearsed x")
 	c.server("stop", 1)
-	return &c
+	return c
 }
 
 func TestRehearsalWhileAllAreDown(t *testing.T) {
@@ -61,5 +67,28 @@ func TestRehearsalWhileAllAreDown(t *testing.T) {
 		d.server("restart", 2, 3)
 		d.await("status", "An operator has revoked", 2)
 		d.run(0, "znode set /before z")
+		says(t, d.run(0, "history").All(), "recover --revoke")
+
+		d.server("stop", 1) // the inventory's first server is now the copy
+		d.ports[0] = c.ports[0]
+		d.write("", "")
+		saysNot(t, d.try("status"), "GIVEN UP")
+		r := d.run(0, "znode get /before")
+		says(t, r.Stdout, "z")
+		says(t, r.Stderr, "zk1 is not used, because its data are from a zkctl recover that was revoked")
 	})
+	t.Run("beside the original", func(t *testing.T) {
+		d := installedDesk(t, 3, "")
+		c := d.copyFirst(d.ports[0])
+		c.env = append(c.env, "HOME="+d.home)
+		says(t, c.run(1, "recover --yes").All(), "has this server twice")
+		d.run(0, "start")
+	})
+}
+
+func TestRevokeRefusesRecoveredHost(t *testing.T) {
+	d := installedDesk(t, 3, "")
+	d.recoverFirst("")
+	d.write("", "")
+	says(t, d.run(1, "recover --revoke --yes").All(), "nothing was changed", "Choose a history")
 }

@@ -29,6 +29,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage"
 )
 
+const revokeOp = "revoke the recovery on"
+
 // revokePatience is how long a running server may take to obey.
 const revokePatience = 20 * time.Second
 
@@ -45,6 +47,9 @@ type RevokedServer struct {
 
 // checkRevoke refuses the flags that only a recovery has.
 func (o *recoverOptions) checkRevoke(c *cli.Context) error {
+	if o.revokes && c.Args().Present() {
+		return cmdutil.Usagef("--revoke takes no arguments: it is for all servers of the inventory")
+	}
 	for _, name := range []string{"from", "binary", "revert", "break-lock", "timeout", "verbose"} {
 		if o.revokes && c.IsSet(name) {
 			return cmdutil.Usagef("--revoke takes no --%s", name)
@@ -71,6 +76,10 @@ func (o *recoverOptions) revoke(ctx context.Context) error {
 		servers = append(servers, s)
 		return err
 	})
+	if errors.Is(err, install.ErrOutdated) {
+		err = &problem.Problem{Op: "revoke", Err: errors.New("a host of the inventory has had a later change of the members, so it may have the recovered data"),
+			Do: "if it has, see docs/disasters.md, Choose a history. Otherwise use the inventory that zkctl inventory pull prints from a given-up host"}
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed:\n%w", err)
 	}
@@ -78,14 +87,30 @@ func (o *recoverOptions) revoke(ctx context.Context) error {
 	if err := o.Output.Print(o.Env.Stdout, servers, func(w io.Writer) error { return writeGivenUp(w, servers) }); err != nil {
 		return err
 	}
-	if o.DryRun || !slices.ContainsFunc(servers, func(s RevokedServer) bool { return s.GivenUp }) {
+	if !slices.ContainsFunc(servers, func(s RevokedServer) bool { return s.GivenUp }) {
+		return nil
+	}
+	if o.DryRun {
+		console.Say("Nothing was changed. Without --dry-run, these servers would serve their own data again.\n")
 		return nil
 	}
 	if err := o.Approve(ctx, &hostrun.Session{Console: console}, "Let these servers serve their own data again?"); err != nil {
 		return err
 	}
-	if err := each(ctx, revokeOn); err != nil {
-		return err
+	entry := install.NewRun(hostrun.Owner(), o.Env.Build.Version, cmdutil.Invoked(ctx).String())
+	entry.Result, entry.Change = install.HistoryDone, "revoke the earlier recoveries"
+	err = each(ctx, func(ctx context.Context, v inventory.Server, host transport.Host) error {
+		file := path.Join(v.Paths.DataDir, storage.VersionDir, givenup.RevokeName) // also for a server that is not given up yet
+		if err := host.WriteFile(ctx, file, nil, transport.FileMeta{Mode: 0o644}); err != nil {
+			return &problem.Problem{Op: revokeOp, On: v.Name, Err: err, Do: "run the command again"}
+		}
+		if err := install.RecordOn(ctx, host, v, entry); err != nil {
+			o.Warner(console)(fmt.Sprintf("the change could not be recorded on %s: %v", v.Name, err))
+		}
+		return awaitRevocation(ctx, v, host)
+	})
+	if err != nil {
+		return fmt.Errorf("%w\nFor all other servers, the recovery is revoked", err)
 	}
 	console.Say("The servers are no longer given up. Check them with: zkctl status %s\n", target.InventoryArgs(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())))
 	return nil
@@ -101,7 +126,7 @@ func (o *recoverOptions) eachHost(console *ui.Console) (each func(context.Contex
 	}
 	dialer := o.Dialer(console, nil)
 	connect := install.Connector{Dialer: dialer, Prompter: console.Prompter(o.OnePassword)}.Connect
-	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Parallel: o.Parallel, FollowMembers: o.Warner(console), Connect: connect}
+	opts := install.Options{Inventory: inv, Owner: hostrun.Owner(), Parallel: o.Parallel, Connect: connect}
 	return func(ctx context.Context, task hostTask) error {
 		var mu sync.Mutex
 		var errs []error
@@ -131,18 +156,14 @@ func readGivenUp(ctx context.Context, v inventory.Server, host transport.Host) (
 		RecoveredAt: stop.Recovered, RecoveredHost: stop.By, RecoveredZxid: inspect.Zxid(stop.Theirs)}, nil
 }
 
-// revokeOn tells a server, also one that is not given up yet. It waits until one that is given up has obeyed.
-func revokeOn(ctx context.Context, v inventory.Server, host transport.Host) error {
-	const op = "revoke the recovery"
-	if err := host.WriteFile(ctx, path.Join(v.Paths.DataDir, storage.VersionDir, givenup.RevokeName), nil, transport.FileMeta{Mode: 0o644}); err != nil {
-		return &problem.Problem{Op: op, On: v.Name, Err: err}
-	}
+// awaitRevocation waits until a server is not given up.
+func awaitRevocation(ctx context.Context, v inventory.Server, host transport.Host) error {
 	for late := time.Now().Add(revokePatience); ; {
 		switch s, err := readGivenUp(ctx, v, host); {
 		case err != nil || !s.GivenUp:
 			return err
 		case time.Now().After(late):
-			return &problem.Problem{Op: op, On: v.Name, Err: errors.New("the server has not obeyed yet"),
+			return &problem.Problem{Op: revokeOp, On: v.Name, Err: errors.New("the server has not obeyed yet"),
 				Do: "start it if it is stopped, and upgrade it if it runs zkctl 0.5.0; it obeys at its next start"}
 		}
 		select {
@@ -160,7 +181,7 @@ func writeGivenUp(w io.Writer, servers []RevokedServer) error {
 			fmt.Fprintf(w, "%s is not given up\n", s.Name)
 			continue
 		}
-		last = "Writes to the recovered servers will not reach these. Stop the recovered servers first, or both sides serve and report two-histories."
+		last = "Writes to the recovered servers will not reach these. If the recovered servers still run, stop them first, or both sides serve and report two-histories."
 		if s.StoppedAt.IsZero() {
 			fmt.Fprintf(w, "%s is given up; its release did not record by which server\n", s.Name)
 			continue
