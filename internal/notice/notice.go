@@ -3,8 +3,9 @@
 // A server of the recovered ensemble has a [Sender], and each member has a [Receiver]. Notices travel over the election port, after
 // the same TLS handshake and login as votes. A server obeys only if it has the ensemble id and the history that the notice names,
 // and if its [Outages] show that it did not serve when the recovery was made, and that the source of the recovery has not voted
-// with the old history since. If it has served since, it also needs to know that no quorum served then. Otherwise the recovery may have been a rehearsal on a copy, and both sides only report that there are
-// two histories. They do so too after an operator has revoked the recovery.
+// with the old history since. If it has served since, it also needs to know that no quorum served then. Otherwise the recovery may
+// have been a rehearsal on a copy, and both sides only report that there are two histories. They do so too after an operator has
+// revoked the recovery.
 package notice
 
 import (
