@@ -72,6 +72,13 @@ func TestWinnerWithWrongMTU(t *testing.T) {
 	e, ctx := start(t, Options{Servers: 3, config: "initLimit=1000\n"}), t.Context()
 	before := e.leader(t, 0)
 	rest := e.without(before.sid)
+	elections := func(verb string) { // another leader would have the write truncated
+		for _, sid := range rest {
+			rule(t, e, sid, verb+" ipproto tcp sport 3888 blackhole")
+			rule(t, e, sid, verb+" ipproto tcp dport 3888 blackhole")
+		}
+	}
+	elections("add")
 	for _, sid := range rest {
 		must(t, e.net.Node(sid).Command(ctx, "nft", fmt.Sprintf("table ip t { chain in { type filter hook input priority 0; "+
 			"ip saddr %s tcp sport 2888 ip length > 1400 drop; }; }", e.net.Node(before.sid).Addr)).Run())
@@ -90,6 +97,7 @@ func TestWinnerWithWrongMTU(t *testing.T) {
 	}
 	_ = write.Process.Kill()
 	_ = write.Wait()
+	elections("del")
 	for _, sid := range append([]int{before.sid}, rest...) {
 		must(t, e.run(sid))
 	}
