@@ -272,7 +272,14 @@ func (p *Peer) Unreached(sid Sid) bool {
 }
 
 // Reached reports that a voter accepts connections to its quorum port again, so that it is no longer passed over.
+// The network is then not slow either, so a winner whose port is still closed gets no more time than at first.
 func (p *Peer) Reached(sid Sid) {
+	for other, u := range p.live.unreached {
+		if other != sid && other != p.cfg.Self {
+			u.times = 0
+			p.live.unreached[other] = u
+		}
+	}
 	if u, ok := p.live.unreached[sid]; ok && u.joins < vainJoins && sid != p.cfg.Self {
 		u.until = 0
 		p.live.unreached[sid] = u

@@ -180,10 +180,10 @@ func TestLeaderThatCannotLead(t *testing.T) {
 	}
 }
 
-// TestPortsOpenAgain closes all quorum ports for 4 to 30 s, and opens those of a quorum.
+// TestPortsOpenAgain closes all quorum ports for 4 to 30 s, and opens those of a quorum. In seed 32, the third server has just won.
 func TestPortsOpenAgain(t *testing.T) {
 	var slowest time.Duration
-	for seed := range int64(sample.Or(20, 200)) {
+	for seed := range int64(sample.Or(40, 200)) {
 		inHealthyWorld(t, seed, 3, func(w *world) {
 			for _, from := range w.servers {
 				for _, to := range w.servers {
