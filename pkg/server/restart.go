@@ -48,7 +48,7 @@ func (s *Server) Suspend(ctx context.Context) error {
 		return err
 	}
 	if err := s.shortenStart(ctx, p); err != nil {
-		s.log.Warn("no snapshot was written before the restart, so that takes longer", "err", err)
+		s.log.Warn("the log could not be shortened before the restart, so that takes longer", "err", err)
 	}
 	select {
 	case s.suspend <- struct{}{}:
