@@ -109,11 +109,9 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	if err != nil {
 		return result, "", err
 	}
-	wait, cancel := context.WithTimeout(ctx, s.opts.Timeout)
-	defer cancel()
-	end, leader, last := s.events.Begin(wait, PhaseVerify, "", "wait until "+move.To+" leads"), "", ""
-	err = s.prober.Until(wait, func() bool {
-		servers, statuses := s.hosts.Servers, s.prober.Statuses(wait)
+	leader := ""
+	end, err := s.prober.Wait(ctx, s.opts.Timeout, PhaseVerify, "", "wait until "+move.To+" leads", func() (string, bool) {
+		servers, statuses := s.hosts.Servers, s.prober.Statuses(ctx)
 		leader = roll.Leader(servers, statuses)
 		var missing []string
 		for i, v := range servers {
@@ -121,8 +119,7 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 				missing = append(missing, v.Name+" "+live.StateOf(s.state, v, statuses[i]))
 			}
 		}
-		s.events.Waits(PhaseVerify, "", strings.Join(missing, ", "), &last)
-		return leader != "" && len(missing) == 0
+		return strings.Join(missing, ", "), leader != "" && len(missing) == 0
 	})
 	switch {
 	case err != nil && leader == "":

@@ -133,7 +133,7 @@ func TestDataMoveFails(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "move the data of zk1") {
 		t.Fatalf("got %v", err)
 	}
-	if err := s.prober.WaitServing(t.Context(), v); err != nil || !hasZnode(t, v, "/kept") {
+	if err := s.prober.WaitServing(t.Context(), v, time.Minute); err != nil || !hasZnode(t, v, "/kept") {
 		t.Errorf("the server does not go on as it was: %v", err)
 	}
 }

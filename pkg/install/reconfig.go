@@ -110,9 +110,9 @@ const (
 // untilFollowed repeats a request for a limited time while too few servers of the new list follow the leader. It calls
 // waits before it begins to wait.
 func untilFollowed(ctx context.Context, patience time.Duration, ask func() error, waits func()) (err error) {
-	end, waits := time.Now().Add(patience), sync.OnceFunc(waits)
-	_ = spec.Until(ctx, reconfigPause, func() bool { // the last answer says more than the end of ctx
-		if err = ask(); !errors.Is(err, proto.ErrNewConfigNoQuorum) || time.Now().After(end) {
+	waits = sync.OnceFunc(waits)
+	_ = spec.Until(ctx, patience, reconfigPause, func() bool { // the last answer says more
+		if err = ask(); !errors.Is(err, proto.ErrNewConfigNoQuorum) {
 			return true
 		}
 		waits()

@@ -127,7 +127,7 @@ func restart(t *testing.T, inv *inventory.Inventory, name string) {
 		mustApply(t, s, plan)
 	}
 	s := session(t, inv, revert)
-	must(t, s.prober.WaitServing(t.Context(), serverOf(t, inv, name)))
+	must(t, s.prober.WaitServing(t.Context(), serverOf(t, inv, name), time.Minute))
 }
 
 // TestReinstallWithNewAddresses changes the members of an ensemble, uninstalls it and installs it again with other

@@ -158,10 +158,8 @@ func (tc *treeCheck) compare(ctx context.Context, name string) error {
 // serving returns the servers that serve. It waits for the one with that name, and for those that served before and still
 // run, because they may have lost their leader.
 func (tc *treeCheck) serving(ctx context.Context, name string) (out []inventory.Server, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tc.Prober.Timeout)
-	defer cancel()
 	missing := ""
-	err = tc.Prober.Until(ctx, func() bool {
+	err = tc.Prober.Until(ctx, tc.Prober.Timeout, func() bool {
 		out = nil
 		statuses := tc.Prober.Statuses(ctx)
 		for i, v := range tc.Hosts.Servers {

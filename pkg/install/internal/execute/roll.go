@@ -84,29 +84,15 @@ type rolled struct {
 	*live.Prober
 }
 
-func (e rolled) Wait(ctx context.Context, server, what string, is func() (string, bool)) error {
-	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Begin, What: what, Deadline: spec.DeadlineOf(ctx)})
-	defer e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Done})
-	last := ""
-	return e.Prober.Until(ctx, func() bool {
-		state, ok := is()
-		e.Events.Waits(spec.PhaseStart, server, state, &last)
-		return ok
-	})
+func (e rolled) Wait(ctx context.Context, limit time.Duration, server, what string, look func() (string, bool)) error {
+	end, err := e.Prober.Wait(ctx, limit, spec.PhaseStart, server, what, look)
+	_ = end("", nil) // the caller explains a failure
+	return err
 }
 
 func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error {
-	deadline := spec.DeadlineOf(ctx)
-	if limit > 0 {
-		deadline = e.Events.Now().Add(limit)
-	}
-	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Begin, What: what, Deadline: deadline})
-	if err := e.guarded(ctx, e.Hosts.MachineOf(server), server, what, do); err != nil {
-		e.Events.ReportFailure(spec.PhaseStart, server, what, err)
-		return err
-	}
-	e.Events.Report(spec.Event{Phase: spec.PhaseStart, Host: server, Kind: spec.Done, What: what})
-	return nil
+	end := e.Events.BeginWithin(ctx, limit, spec.PhaseStart, server, what)
+	return end(what, e.guarded(ctx, e.Hosts.MachineOf(server), server, what, do))
 }
 
 // startDemoted prepares the starts of servers that become observers. If others have to restart, it starts such a server as
@@ -158,14 +144,12 @@ func (r *Roller) relocate(ctx context.Context, st plan.Start) error {
 // a server does not serve, its former files stay, and a later run continues. A server that was not restarted, because the
 // run stopped before, still uses them.
 func (r *Roller) FinishMoves(ctx context.Context, starts []plan.Start) {
-	ctx, cancel := context.WithTimeout(ctx, r.Opts.Timeout)
-	defer cancel()
 	for _, st := range starts {
 		res := r.result(st.Server)
 		if st.Do.Move == nil || !st.Do.Move.Copied || st.Do.Turn.Failed { // another server of the machine may have failed
 			continue
 		}
-		if err := r.Prober.WaitServing(ctx, st.Do.Server); err != nil {
+		if err := r.Prober.WaitServing(ctx, st.Do.Server, r.Opts.Timeout); err != nil {
 			return // Verify reports it
 		}
 		finish := func(ctx context.Context) error { return action.FinishMove(st.Server, st.Do.Move)(ctx, st.Do.Machine) }
@@ -192,11 +176,9 @@ func (r *Roller) renewInTurn(ctx context.Context, plan plan.Plan) {
 			renewed = append(renewed, c.Server)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, action.ReloadPatience)
-	defer cancel()
 	for _, v := range r.Hosts.Servers {
 		if slices.Contains(renewed, v.Name) { // if it keeps reporting an invalid one, the next check says so
-			_ = r.Prober.Until(ctx, func() bool { return !tlsplan.HasInvalidCertificate(r.Prober.Status(ctx, v)) })
+			_ = r.Prober.Until(ctx, action.ReloadPatience, func() bool { return !tlsplan.HasInvalidCertificate(r.Prober.Status(ctx, v)) })
 		}
 	}
 }

@@ -194,10 +194,8 @@ func (v *visit) readMounts(ctx context.Context) (mounts []string, err error) {
 
 // awaitMounts waits until the data are where they were. A server must not start on the directory below a missing disk.
 func (v *visit) awaitMounts(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, v.Opts.Timeout)
-	defer cancel()
 	missing := ""
-	err := v.Prober.Until(ctx, func() bool {
+	err := v.Prober.Until(ctx, v.Opts.Timeout, func() bool {
 		now, err := v.readMounts(ctx)
 		if err == nil {
 			missing = lists.First(v.mounts, func(was string) bool { return !slices.Contains(now, was) })
@@ -236,9 +234,7 @@ func (v *visit) start(ctx context.Context, c plan.Launch) error {
 		return err == nil && p.PID != 0
 	}
 	if v.state.Rebooted() && (c.Server.IsApache() || *c.Server.Service.AtBoot) {
-		soon, cancel := context.WithTimeout(ctx, bootPatience)
-		defer cancel()
-		_ = v.Prober.Until(soon, runs) // else it is started below
+		_ = v.Prober.Until(ctx, bootPatience, runs) // else it is started below
 	}
 	if runs() {
 		return nil

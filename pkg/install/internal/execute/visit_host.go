@@ -125,22 +125,16 @@ func (v *visit) reboot(ctx context.Context) error {
 // reconnect connects to the machine until its state is as wanted, and takes its locks again. Other machines may have been reached
 // through it.
 func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
-	wait, cancel := context.WithTimeout(ctx, v.job.RebootTimeout)
-	defer cancel()
 	for _, m := range v.on {
 		v.Locks.Held.Suspend(m.Name)
 	}
-	why := errors.New("it does not answer")
+	var why error
 	hopeless := func() bool {
 		return errors.Is(why, transport.ErrHostKeyChanged) || errors.Is(why, transport.ErrHostKeyRevoked)
 	}
-	_ = spec.Until(wait, redialEvery, func() bool { // why has the result
-		err := v.redial(wait, v.on[0])
-		if err == nil {
-			err = v.readState(wait, wanted)
-		}
-		if err == nil || wait.Err() == nil {
-			why = err
+	_ = spec.Until(ctx, v.job.RebootTimeout, redialEvery, func() bool { // why has the result
+		if why = v.redial(ctx, v.on[0]); why == nil {
+			why = v.readState(ctx, wanted)
 		}
 		return why == nil || hopeless()
 	})

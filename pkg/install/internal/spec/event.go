@@ -69,20 +69,6 @@ func (t *Sender) Quietly(phase Phase, host, what string) (end func()) {
 	return func() { t.Report(Event{Phase: phase, Host: host, Kind: Done}) }
 }
 
-// DeadlineOf returns when ctx ends, or the zero time if it has no deadline.
-func DeadlineOf(ctx context.Context) time.Time {
-	deadline, _ := ctx.Deadline()
-	return deadline
-}
-
-// Waits reports what the running step of a host waits for, if that changed. last has the former text.
-func (t *Sender) Waits(phase Phase, host, what string, last *string) {
-	if what != *last {
-		*last = what
-		t.Report(Event{Phase: phase, Host: host, Kind: Waiting, What: what})
-	}
-}
-
 // Note reports a message on its own.
 func (t *Sender) Note(phase Phase, host, what string) {
 	t.Report(Event{Phase: phase, Host: host, Kind: Note, What: what})
@@ -107,7 +93,16 @@ type Sender struct {
 // Begin reports the beginning of a step that ends with ctx at the latest. end reports its failure, or else its result, and
 // returns err.
 func (t *Sender) Begin(ctx context.Context, phase Phase, host, what string) (end func(result string, err error) error) {
-	t.Report(Event{Phase: phase, Host: host, Kind: Begin, What: what, Deadline: DeadlineOf(ctx)})
+	return t.BeginWithin(ctx, 0, phase, host, what)
+}
+
+// BeginWithin is [Sender.Begin] for a step that has a time limit of its own, unless that is 0.
+func (t *Sender) BeginWithin(ctx context.Context, limit time.Duration, phase Phase, host, what string) (end func(result string, err error) error) {
+	deadline, _ := ctx.Deadline()
+	if limit > 0 {
+		deadline = t.Now().Add(limit)
+	}
+	t.Report(Event{Phase: phase, Host: host, Kind: Begin, What: what, Deadline: deadline})
 	return func(result string, err error) error {
 		if err != nil {
 			t.ReportFailure(phase, host, what, err)

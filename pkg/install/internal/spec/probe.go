@@ -62,11 +62,15 @@ func ClientTLS(v inventory.Server) (*tls.Config, error) {
 	return TLSFiles(v).Config()
 }
 
-// Until calls is at every interval until it returns true or ctx ends.
-func Until(ctx context.Context, interval time.Duration, is func() bool) error {
-	tick := time.NewTicker(interval)
+// Until is the one way to wait. It calls is at every interval until that returns true, ctx ends, or limit has passed; 0 is no limit.
+// The limit never cuts a call short, so after a timeout the caller still has a real answer.
+func Until(ctx context.Context, limit, interval time.Duration, is func() bool) error {
+	began, tick := time.Now(), time.NewTicker(interval)
 	defer tick.Stop()
 	for !is() {
+		if limit > 0 && time.Since(began) >= limit {
+			return errors.New("timed out")
+		}
 		select {
 		case <-ctx.Done():
 			if err := context.Cause(ctx); !errors.Is(err, context.DeadlineExceeded) {

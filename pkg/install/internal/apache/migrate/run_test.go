@@ -201,11 +201,11 @@ func (w *world) Status(_ context.Context, v inventory.Server) fourletter.Status 
 
 func (*world) CheckClients(context.Context, inventory.Server) error { return nil }
 
-func (w *world) WaitServing(ctx context.Context, v inventory.Server) error {
-	return w.Wait(ctx, v.Name, "serve", func() (string, bool) { return "", w.Status(ctx, v).State == fourletter.Serving })
+func (w *world) WaitServing(ctx context.Context, v inventory.Server, limit time.Duration) error {
+	return w.Wait(ctx, limit, v.Name, "serve", func() (string, bool) { return "", w.Status(ctx, v).State == fourletter.Serving })
 }
 
-func (*world) Wait(_ context.Context, _, what string, is func() (string, bool)) error {
+func (*world) Wait(_ context.Context, _ time.Duration, _, what string, is func() (string, bool)) error {
 	if _, ok := is(); !ok {
 		return errors.New("timeout: " + what)
 	}

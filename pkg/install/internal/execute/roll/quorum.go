@@ -60,10 +60,8 @@ func (r *Roll) WaitQuorumWithout(ctx context.Context, statuses []fourletter.Stat
 	if len(r.Base) <= 2 && len(r.leaderVoters("")) <= 2 || r.MayInterrupt || alone {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
 	lack := ""
-	err := r.Ensemble.Wait(ctx, server, "wait for a quorum of the others before the restart", func() (string, bool) {
+	err := r.Ensemble.Wait(ctx, r.Timeout, server, "wait for a quorum of the others before the restart", func() (string, bool) {
 		if statuses == nil {
 			statuses = r.Ensemble.Statuses(ctx)
 		}

@@ -52,11 +52,11 @@ type Ensemble interface {
 	// CheckClients returns a [ShutOutError] if clients cannot connect to a running server.
 	CheckClients(ctx context.Context, v inventory.Server) error
 
-	// WaitServing waits until a server serves or ctx ends.
-	WaitServing(ctx context.Context, v inventory.Server) error
+	// WaitServing waits until a server serves.
+	WaitServing(ctx context.Context, v inventory.Server, limit time.Duration) error
 
-	// Wait polls until is reports true or ctx ends. state describes the progress.
-	Wait(ctx context.Context, server, what string, is func() (state string, ok bool)) error
+	// Wait polls until look reports true. state describes the progress.
+	Wait(ctx context.Context, limit time.Duration, server, what string, look func() (state string, ok bool)) error
 
 	// Do runs one action on a server. limit is how long the action may take by itself, or 0 if only ctx ends it.
 	Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error
@@ -127,13 +127,11 @@ func (r *Roll) Join(ctx context.Context, starts, restarts []*Step) {
 // join waits a limited time until servers that were just started serve. If they do not, Verify reports it later: they
 // may need the restarts that follow.
 func (r *Roll) join(ctx context.Context, starts []*Step) {
-	ctx, cancel := context.WithTimeout(ctx, min(joinPatience, r.Timeout))
-	defer cancel()
 	for _, st := range starts {
 		if slices.Contains(r.Readdressed, st.Server.Name) {
 			continue
 		}
-		if err := r.Ensemble.WaitServing(ctx, st.Server); err != nil {
+		if err := r.Ensemble.WaitServing(ctx, st.Server, min(joinPatience, r.Timeout)); err != nil {
 			return
 		}
 	}
@@ -165,9 +163,7 @@ func (r *Roll) WaitForClients(ctx context.Context, server string, before []fourl
 	if clients(now...) >= clients(before...) || clients(own) == 0 && own.Role != fourletter.ModeLeader {
 		return now
 	}
-	wait, cancel := context.WithTimeout(ctx, min(clientPatience, r.Timeout))
-	defer cancel()
-	_ = r.Ensemble.Wait(wait, server, "wait for the clients to reconnect", func() (string, bool) { // some may have ended
+	_ = r.Ensemble.Wait(ctx, min(clientPatience, r.Timeout), server, "wait for the clients to reconnect", func() (string, bool) { // some may have ended
 		now = r.Ensemble.Statuses(ctx)
 		return fmt.Sprintf("%d of %d are connected", clients(now...), clients(before...)), clients(now...) >= clients(before...)
 	})

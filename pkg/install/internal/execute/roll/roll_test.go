@@ -46,11 +46,11 @@ func (w *world) Statuses(ctx context.Context) (out []fourletter.Status) {
 
 func (w *world) CheckClients(context.Context, inventory.Server) error { return nil }
 
-func (w *world) WaitServing(ctx context.Context, v inventory.Server) error {
-	return w.Wait(ctx, v.Name, "", func() (string, bool) { return "", !w.down[v.Name] })
+func (w *world) WaitServing(ctx context.Context, v inventory.Server, limit time.Duration) error {
+	return w.Wait(ctx, limit, v.Name, "", func() (string, bool) { return "", !w.down[v.Name] })
 }
 
-func (w *world) Wait(_ context.Context, _, _ string, is func() (string, bool)) error {
+func (w *world) Wait(_ context.Context, _ time.Duration, _, _ string, is func() (string, bool)) error {
 	if _, ok := is(); !ok {
 		return errors.New("timed out")
 	}
@@ -142,9 +142,9 @@ func (c *crowd) Statuses(ctx context.Context) []fourletter.Status {
 }
 
 // Wait gives up after five polls.
-func (c *crowd) Wait(ctx context.Context, server, what string, is func() (string, bool)) (err error) {
+func (c *crowd) Wait(ctx context.Context, limit time.Duration, server, what string, is func() (string, bool)) (err error) {
 	for range 5 {
-		if err = c.world.Wait(ctx, server, what, is); err == nil {
+		if err = c.world.Wait(ctx, limit, server, what, is); err == nil {
 			break
 		}
 	}

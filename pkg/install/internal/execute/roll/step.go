@@ -152,10 +152,8 @@ func (r *Roll) WaitCaughtUp(ctx context.Context, v inventory.Server) error {
 	if err := r.servesAgain(ctx, &Step{Server: v}, true); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
 	var goal fourletter.Zxid
-	err := r.Ensemble.Wait(ctx, v.Name, "wait until "+v.Name+" has caught up", func() (string, bool) {
+	err := r.Ensemble.Wait(ctx, r.Timeout, v.Name, "wait until "+v.Name+" has caught up", func() (string, bool) {
 		e := fourletter.Evaluate(r.Ensemble.Statuses(ctx), 0)
 		own := e.Members[r.index(v.ID)]
 		if goal == 0 && e.Leader >= 0 {
@@ -198,9 +196,7 @@ func (r *Roll) admitsClients(ctx context.Context, op string, st *Step, state fou
 
 // servesAgain waits until a restarted server serves. If forClients is true, clients must be able to connect to it.
 func (r *Roll) servesAgain(ctx context.Context, st *Step, forClients bool) error {
-	wait, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
-	if err := r.Ensemble.WaitServing(wait, st.Server); err != nil {
+	if err := r.Ensemble.WaitServing(ctx, st.Server, r.Timeout); err != nil {
 		return &problem.Problem{Op: "restart", On: st.Server.Name, Err: err,
 			Do: "see " + driver.LogPlace(st.Server) + " on that host; the remaining servers were not restarted and still run"}
 	}
@@ -239,9 +235,7 @@ func (r *Roll) failed(ctx context.Context, st *Step, cause error, wait bool) err
 		outcome += ", and it was started again"
 	}
 	if again && wait {
-		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-		defer cancel()
-		if err := r.Ensemble.WaitServing(ctx, v); err != nil {
+		if err := r.Ensemble.WaitServing(ctx, v, r.Timeout); err != nil {
 			outcome += ", but does not serve yet"
 		} else {
 			outcome += " and serves"

@@ -28,11 +28,14 @@ type portWatch struct {
 	cut    int            // looks in a row that found an awaited server cut off
 }
 
-// untilServing is [Prober.Until] for a wait for servers. It ends early if closed ports keep one of them out of the ensemble.
-// closed has the ports that were found closed if the wait fails, whether or not they are the reason.
-func (pr *Prober) untilServing(ctx context.Context, awaits func(inventory.Server) bool, is func() bool) (closed, err error) {
-	w := portWatch{Prober: pr, awaits: awaits, last: time.Now()}
-	err = pr.Until(ctx, func() bool { return is() || w.hopeless(ctx) })
+// watch returns the watch for a wait for some servers. The wait should end when it is hopeless.
+func (pr *Prober) watch(awaits func(inventory.Server) bool) *portWatch {
+	return &portWatch{Prober: pr, awaits: awaits, last: time.Now()}
+}
+
+// explain returns the result of a wait that has ended with err. If it has failed, closed has the ports that were found closed,
+// whether or not they are the reason.
+func (w *portWatch) explain(err error) (closed, result error) {
 	if w.cut > 1 {
 		err = errors.New("the servers cannot connect to each other")
 	}

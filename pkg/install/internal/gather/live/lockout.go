@@ -132,13 +132,11 @@ func (lc LockoutCheck) Refuse(ctx context.Context) error {
 		override = "add --allow-lockout"
 	}
 	pr := lc.Prober
-	wait, cancel := context.WithTimeout(ctx, returnPatience)
-	defer cancel()
-	end := pr.Events.Begin(wait, spec.PhaseVerify, "", what)
+	end := pr.Events.BeginWithin(ctx, returnPatience, spec.PhaseVerify, "", what)
 	unseen, since := lc.sessions(ctx), make(map[string]time.Time)
 	var found []LockedOut
 	var err error
-	_ = spec.Until(wait, lockoutPoll, func() bool { // after the time limit, the last look counts
+	_ = spec.Until(ctx, returnPatience, lockoutPoll, func() bool { // after the time limit, the last look counts
 		var connected map[fourletter.SessionID]bool
 		found, connected, err = lc.look(ctx)
 		if maps.DeleteFunc(unseen, func(id fourletter.SessionID, _ bool) bool { return connected[id] }); len(unseen) > 0 {

@@ -82,14 +82,11 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 	if !risk.QuorumWithout(before, stopped) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pr.Timeout)
-	defer cancel()
 	const what = "wait until another server leads"
-	end := pr.Events.Begin(ctx, spec.PhaseStart, "", what)
 	leader := ""
-	err := pr.Until(ctx, func() bool {
+	end, err := pr.Wait(ctx, pr.Timeout, spec.PhaseStart, "", what, func() (string, bool) {
 		leader = roll.Leader(pr.Hosts.Servers, pr.Statuses(ctx))
-		return leader != ""
+		return "", leader != ""
 	})
 	if end(leader+" leads", err) != nil {
 		return &problem.Problem{Op: what, Err: err, Do: "run the command again, or start " + stopped + " again: zkctl start --only " + stopped}
@@ -100,23 +97,21 @@ func (pr *Prober) WaitLeader(ctx context.Context, before []safety.Server, stoppe
 // Verify waits until there is a leader and the servers serve: see [install.Session.Verify].
 func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 	var ensemble fourletter.Ensemble
-	wait, cancel := context.WithTimeout(ctx, pr.Timeout)
-	defer cancel()
 	whole := "every server serves"
 	if len(pr.Hosts.Only) > 0 {
 		whole = "the chosen servers serve"
 	}
-	end, last := pr.Events.Begin(wait, spec.PhaseVerify, "", "wait until "+whole), ""
-	closed, err := pr.untilServing(wait, pr.Hosts.Chosen, func() bool {
-		statuses := pr.Statuses(wait)
-		if wait.Err() != nil && ensemble.Members != nil {
-			return false // keep the last complete status
+	w := pr.watch(pr.Hosts.Chosen)
+	end, err := pr.Wait(ctx, pr.Timeout, spec.PhaseVerify, "", "wait until "+whole, func() (string, bool) {
+		statuses := pr.Statuses(ctx)
+		if ctx.Err() == nil || ensemble.Members == nil { // an interruption keeps the last complete status
+			ensemble = fourletter.Evaluate(statuses, pr.Hosts.Voters())
 		}
-		ensemble = fourletter.Evaluate(statuses, pr.Hosts.Voters())
 		missing := waitsFor(pr.State, ensemble)
-		pr.Events.Waits(spec.PhaseVerify, "", missing, &last)
-		return healthyInItself(statuses, pr.Hosts.Voters()) || leaderOutside(ensemble) || len(pr.Hosts.Only) > 0 && missing == "" && ensemble.Verdict != fourletter.Down
+		return missing, healthyInItself(statuses, pr.Hosts.Voters()) || leaderOutside(ensemble) ||
+			len(pr.Hosts.Only) > 0 && missing == "" && ensemble.Verdict != fourletter.Down || w.hopeless(ctx)
 	})
+	closed, err := w.explain(err)
 	seen, shut := pr.ForClients(ctx, ensemble.Statuses())
 	ensemble = fourletter.Evaluate(seen, pr.Hosts.Voters())
 	if err == nil && shut != nil {
@@ -153,9 +148,22 @@ func (pr *Prober) Complaints(ctx context.Context, e fourletter.Ensemble) []strin
 	})...)
 }
 
-// Until polls until is returns true or ctx ends.
-func (pr *Prober) Until(ctx context.Context, is func() bool) error {
-	return spec.Until(ctx, pr.Poll, is)
+// Until is [spec.Until] at the pace at which servers are asked.
+func (pr *Prober) Until(ctx context.Context, limit time.Duration, is func() bool) error {
+	return spec.Until(ctx, limit, pr.Poll, is)
+}
+
+// Wait is [Prober.Until] as a step that the user sees, with the state that look returns. The caller ends it: see [spec.Sender.Begin].
+func (pr *Prober) Wait(ctx context.Context, limit time.Duration, phase spec.Phase, host, what string, look func() (state string, ok bool)) (end func(string, error) error, err error) {
+	end, last := pr.Events.BeginWithin(ctx, limit, phase, host, what), ""
+	return end, pr.Until(ctx, limit, func() bool {
+		state, ok := look()
+		if state != last {
+			last = state
+			pr.Events.Report(spec.Event{Phase: phase, Host: host, Kind: spec.Waiting, What: state})
+		}
+		return ok
+	})
 }
 
 // Statuses asks all servers of the inventory in parallel. The result has their order.
@@ -168,17 +176,15 @@ func (pr *Prober) Statuses(ctx context.Context) []fourletter.Status {
 }
 
 // WaitServing waits until a server serves clients.
-func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server) error {
+func (pr *Prober) WaitServing(ctx context.Context, v inventory.Server, limit time.Duration) error {
 	var status fourletter.Status
-	end, last := pr.Events.Begin(ctx, spec.PhaseStart, v.Name, "wait until "+v.Name+" serves"), ""
-	closed, err := pr.untilServing(ctx, func(o inventory.Server) bool { return o.Name == v.Name }, func() bool {
-		if now := pr.Status(ctx, v); ctx.Err() == nil { // keep the last complete status
-			status = now
-		}
-		pr.Events.Waits(spec.PhaseStart, v.Name, StateOf(pr.State, v, status), &last)
-		return status.State == fourletter.Serving
+	w := pr.watch(func(o inventory.Server) bool { return o.Name == v.Name })
+	end, err := pr.Wait(ctx, limit, spec.PhaseStart, v.Name, "wait until "+v.Name+" serves", func() (string, bool) {
+		status = pr.Status(ctx, v)
+		return StateOf(pr.State, v, status), status.State == fourletter.Serving || w.hopeless(ctx)
 	})
-	if err != nil {
+	closed, err := w.explain(err)
+	if err != nil && ctx.Err() == nil {
 		err = errors.Join(fmt.Errorf("it does not serve (%s): %w", status.State, err), closed)
 	}
 	return end("serves as "+status.Role, err)

@@ -87,9 +87,7 @@ const noticeLimit = 20 * time.Second
 // StopsServing reports whether all servers soon stop to accept writes.
 func (r *SurvivorSearch) StopsServing(ctx context.Context) bool {
 	defer r.Events.Quietly(spec.PhasePlan, "", "wait until the servers notice the loss")()
-	wait, cancel := context.WithTimeout(ctx, min(noticeLimit, r.Timeout))
-	defer cancel()
-	return r.Until(wait, func() bool {
+	return r.Until(ctx, min(noticeLimit, r.Timeout), func() bool {
 		return !slices.ContainsFunc(r.Statuses(ctx), func(st fourletter.Status) bool { return st.State == fourletter.Serving && !st.ReadOnly })
 	}) == nil
 }

@@ -142,7 +142,7 @@ func (src *Source) create(ctx context.Context, zxid uint64) (out created, err er
 		"--before", path.Join(src.Work, "begun"), "--output", "json"}, datadir.Of(src.Server)...)
 	var res transport.Result
 	attempts := 0
-	ended := spec.Until(ctx, 500*time.Millisecond, func() bool {
+	ended := spec.Until(ctx, 0, 500*time.Millisecond, func() bool {
 		attempts++
 		if err = src.caughtUp(ctx, zxid); err == nil {
 			res, err = src.Machine.Host.Run(ctx, transport.Command{Argv: src.Machine.As(src.Server, argv), Dir: "/"})
@@ -164,13 +164,9 @@ func (src *Source) create(ctx context.Context, zxid uint64) (out created, err er
 
 // caughtUp waits until the server has applied a transaction.
 func (src *Source) caughtUp(ctx context.Context, zxid uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, src.Prober.Timeout)
-	defer cancel()
 	var st fourletter.Status
-	err := src.Prober.Until(ctx, func() bool {
-		if now := src.Prober.Status(ctx, src.Server); ctx.Err() == nil { // keep the last complete status
-			st = now
-		}
+	err := src.Prober.Until(ctx, src.Prober.Timeout, func() bool {
+		st = src.Prober.Status(ctx, src.Server)
 		return st.State == fourletter.Serving && uint64(st.Zxid) >= zxid
 	})
 	if err != nil {

@@ -87,9 +87,7 @@ func (cf *Signer) waitCertificate(ctx context.Context, v inventory.Server, text 
 
 // waitHandshake waits until the result of [live.Prober.Handshake] is as wanted.
 func (cf *Signer) waitHandshake(ctx context.Context, v inventory.Server, wanted func([]*x509.Certificate, [][]byte) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, ReloadPatience)
-	defer cancel()
-	return cf.Live.Until(ctx, func() bool { return wanted(cf.Live.Handshake(ctx, v)) && ctx.Err() == nil })
+	return cf.Live.Until(ctx, ReloadPatience, func() bool { return wanted(cf.Live.Handshake(ctx, v)) && ctx.Err() == nil })
 }
 
 // Giving returns the change that gives a server a new key and certificate. next may have a program that waits for its turn.
