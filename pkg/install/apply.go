@@ -39,9 +39,6 @@ func resultOf(hosts []execute.HostResult, err error) (Result, error) {
 // continue. The error joins the errors of all machines, in inventory order. Apply locks the hosts, unless the session
 // has done so already, and stops if it loses a lock.
 func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
-	if plan.Empty() {
-		return Result{}, nil
-	}
 	return resultOf(execute.Apply(ctx, s.bind(plan)))
 }
 

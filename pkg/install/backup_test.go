@@ -13,7 +13,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
-	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
@@ -163,7 +163,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 	after := session(t, inv, nil)
 	must(t, after.gate.Admit(t.Context(), spec.Intent{}))
 	for _, v := range after.Servers() {
-		must(t, execute.StartServer(t.Context(), (plan.Launch{Machine: after.hosts.MachineOf(v.Name), Server: v})))
+		must(t, turn.StartServer(t.Context(), (plan.Launch{Machine: after.hosts.MachineOf(v.Name), Server: v})))
 	}
 	for _, v := range after.Servers()[1:] {
 		waitServing(t, v)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
@@ -18,7 +19,7 @@ type HostChange struct {
 	Notes []string // the risks of the change, and what it leaves for the user
 	Plan  Plan     // the changes of all stages in their order; a host can be in it several times
 
-	whole plan.Plan                                           // with the stages as its sequence, as package check has returned it
+	whole plan.Series                                         // as package check has returned it
 	last  []plan.Plan                                         // the edits of files that follow it
 	after *Session                                            // the scope of the changed inventory
 	first func(context.Context) ([]execute.HostResult, error) // what a recovery does before the stages; nil for other changes
@@ -44,11 +45,12 @@ func (c *HostChange) changeTo(ctx context.Context, s *Session, inv *inventory.In
 	return err
 }
 
-// checked returns the plan with these stages. It records the changed inventory, and locks the hosts of s.
-func (c *HostChange) checked(ctx context.Context, s *Session, stages ...plan.Plan) (plan.Plan, error) {
+// checked returns the series of these plans. It records the changed inventory, and locks the hosts of s.
+func (c *HostChange) checked(ctx context.Context, s *Session, plans ...plan.Plan) (out plan.Series, err error) {
 	on := c.after.inputs()
 	on.Locks = s.locks
-	return s.check(ctx, plan.Plan{On: on, Sequence: stages})
+	err = s.hosts.Decide(ctx, func() { out = check.Series(s.inputs(), plan.Series{On: on, Plans: plans}) })
+	return out, err
 }
 
 // show adds stages to Plan and Notes. Hosts without changes are not shown.
@@ -88,9 +90,9 @@ func (c *HostChange) Apply(ctx context.Context) (Result, error) {
 	if c.first != nil {
 		var err error
 		if first, err = c.first(ctx); err != nil {
-			return resultOf(slices.Concat(first, execute.NotDone(c.whole), execute.NotDone(c.last...)), err)
+			return resultOf(slices.Concat(first, execute.NotDone(c.whole.Plans...), execute.NotDone(c.last...)), err)
 		}
 	}
-	rest, err := execute.Apply(ctx, c.whole, c.last...)
+	rest, err := execute.ApplySeries(ctx, c.whole, c.last...)
 	return resultOf(append(first, rest...), err)
 }

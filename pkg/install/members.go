@@ -77,7 +77,7 @@ func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, cr
 	whole, err := c.checked(ctx, s, append(reconfig, stages...)...)
 	if err = cmp.Or(err, unknown); err == nil { // a refusal says more
 		c.whole = whole
-		c.show(whole.Sequence...)
+		c.show(whole.Plans...)
 	}
 	return c, err
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	apachemigrate "github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -60,7 +60,7 @@ type Leftover struct {
 //
 // With an error, the result has the settings and the checks as far as they are known.
 func (s *Session) PlanMigration(ctx context.Context, o MigrationOptions) (Migration, error) {
-	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, BackupTo: o.BackupTo, Record: o.Record, Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{Back: o.Back, Accept: o.Accept, BackupTo: o.BackupTo, Record: o.Record, Migration: turn.Migration{To: inventory.EngineZkctl}}
 	mg.ChecksClients = !o.Back && !slices.Contains(o.Accept, apachemigrate.RefusedKey)
 	if o.Backup != nil {
 		mg.Backup = action.Call(o.Backup)
@@ -151,7 +151,7 @@ func (s *Session) checkMigrants(ctx context.Context, mg *migrate.Migrator) (foun
 // version. [Options].Edit removes the old servers from the inventory.
 func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	out := Migration{Settings: []OldSetting{}, Checks: []Finding{}}
-	mg := &migrate.Migrator{Migrants: plan.Migrants{To: inventory.EngineZkctl}}
+	mg := &migrate.Migrator{Migration: turn.Migration{To: inventory.EngineZkctl}}
 	if s.opts.Binary == nil {
 		return out, spec.ErrNoBinary
 	}

@@ -148,7 +148,7 @@ func TestDataOfRunningServerStays(t *testing.T) {
 		t.Fatalf("no data moves: %s", lines(plan))
 	}
 	r := &execute.Roller{Execution: s.execution(), Results: make([]execute.HostResult, 1)}
-	r.FinishMoves(t.Context(), plan.of.Hosts[0].Starts)
+	r.FinishMoves(t.Context(), plan.of.Hosts()[0].Starts)
 	for _, d := range datadir.Of(v) {
 		if _, err := os.Stat(filepath.Join(d, "version-2")); err != nil {
 			t.Errorf("the running server has lost its data: %v", err)
@@ -233,7 +233,7 @@ func unfinishedMoveIsTakenBack(t *testing.T, inv *inventory.Inventory, dir strin
 	v := serverOf(t, inv, "zk1")
 	s := session(t, elsewhere(inv, filepath.Join(dir, "a"), filepath.Join(dir, "b")), nil)
 	plan := mustPlan(t, s)
-	plan.of.Hosts[0].Starts[0].Do.Turn.Failed = true // the former files stay, as after an interruption
+	plan.of.Hosts()[0].Starts[0].Do.Update.Failed = true // the former files stay, as after an interruption
 	mustApply(t, s, plan)
 	must(t, errOf(os.Stat(filepath.Join(v.Paths.DataDir, "version-2"))))
 	must(t, createZnode(t, v, "/later"))

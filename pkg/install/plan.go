@@ -20,7 +20,8 @@ func (s *scope) plan(ctx context.Context, j ops.Job) (Plan, error) {
 	defer s.reading(ctx, PhasePlan, makePlan)()
 	p, err := s.draft(ctx, j)
 	if err == nil {
-		p, err = s.check(ctx, p)
+		draft := p
+		err = s.hosts.Decide(ctx, func() { p = check.Plan(s.inputs(), draft) })
 	}
 	return s.view(p, j), err
 }
@@ -49,7 +50,7 @@ func (s *scope) draft(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
 	if err = s.hosts.Decide(ctx, func() { p = ops.Plan(s.inputs(), j) }); ctx.Err() != nil {
 		return plan.Plan{}, cmp.Or(err, context.Cause(ctx))
 	}
-	for _, h := range p.Hosts {
+	for _, h := range p.Hosts() {
 		for _, e := range h.Notes {
 			s.events.Report(e)
 		}
@@ -60,17 +61,11 @@ func (s *scope) draft(ctx context.Context, j ops.Job) (p plan.Plan, err error) {
 	return p, err
 }
 
-// stage plans a job as a stage of a sequence, which is checked later as a whole. It follows [scope.look], which takes the locks.
+// stage plans a job as a part of a series, which is checked later as a whole. It follows [scope.look], which takes the locks.
 func (s *scope) stage(ctx context.Context, j ops.Job) (plan.Plan, error) {
 	defer s.reading(ctx, PhasePlan, makePlan)()
 	p, err := s.draft(ctx, j)
 	return s.bind(s.view(p, j)), err
-}
-
-// check applies the rules to a plan.
-func (s *scope) check(ctx context.Context, draft plan.Plan) (checked plan.Plan, err error) {
-	err = s.hosts.Decide(ctx, func() { checked = check.Plan(s.inputs(), draft) })
-	return checked, err
 }
 
 // readFacts passes the gate, and reads the state of all servers. With all, it adds what only a new zoo.cfg needs.
@@ -95,6 +90,6 @@ func (s *scope) look(ctx context.Context, edited *inventory.Inventory) ([]safety
 		return nil, err
 	}
 	defer s.hosts.Prefetch(ctx)()
-	err := s.readFacts(ctx, spec.Intent{Mode: spec.Mode{Edited: edited}}, true)
+	err := s.readFacts(ctx, spec.Intent{Edited: edited}, true)
 	return s.state.Servers, err
 }

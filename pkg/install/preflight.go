@@ -51,7 +51,7 @@ func (s *scope) preflight(ctx context.Context, checks func(plan.Inputs) []prefli
 		return nil, err
 	}
 	defer s.reading(ctx, PhasePreflight, "check the hosts")()
-	if err := cmp.Or(s.hosts.AdmitEngines(ctx, spec.Intent{Mode: spec.Mode{WithApache: true}}),
+	if err := cmp.Or(s.hosts.AdmitEngines(ctx, spec.Intent{Engines: spec.BothEngines}),
 		s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }, s.hosts.ReadTraits, s.state.ReadMembership, s.state.ReadHosts)); err != nil {
 		return nil, err
 	}

@@ -251,7 +251,7 @@ func TestReconfigWaitsForFollowers(t *testing.T) {
 	}{
 		"they follow":         {[]error{nil}, time.Hour, nil, 0},
 		"they follow soon":    {[]error{few, few, nil}, time.Hour, nil, 1},
-		"they do not follow":  {[]error{few}, 0, proto.ErrNewConfigNoQuorum, 0},
+		"they do not follow":  {[]error{few}, time.Nanosecond, proto.ErrNewConfigNoQuorum, 1},
 		"another reason":      {[]error{proto.ErrNoAuth}, time.Hour, proto.ErrNoAuth, 0},
 		"another reason then": {[]error{few, proto.ErrBadVersion}, time.Hour, proto.ErrBadVersion, 1},
 	} {

@@ -97,10 +97,10 @@ func (r *Recovery) preview(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		r.data, err = r.s.plan(ctx, repair.RecoveryJob(r.s.hosts, r.Source, r.after.inputs(), spec.Mode{Edited: r.edited}))
+		r.data, err = r.s.plan(ctx, repair.RecoveryJob(r.s.hosts, r.Source, r.after.inputs(), r.edited))
 	}
 	r.Plan.Hosts, r.first = lists.Filter(r.data.Hosts, func(h HostPlan) bool { return len(h.Changes) > 0 }), r.replaceData
-	r.show(r.whole.Sequence...)
+	r.show(r.whole.Plans...)
 	return err
 }
 
@@ -194,8 +194,8 @@ func (s *Session) PlanRecover(ctx context.Context, from string, changed func(rem
 		return r, r.preview(ctx)
 	}
 	if err = r.install(ctx, setup.Installation(r.mode())); err == nil {
-		r.show(r.whole.Sequence...)
-		r.Notes = lists.Unique(append(r.Notes, r.whole.Sequence[0].Notes...)) // with the risks of its restarts
+		r.show(r.whole.Plans...)
+		r.Notes = lists.Unique(append(r.Notes, r.whole.Plans[0].Notes...)) // with the risks of its restarts
 	}
 	return r, err
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/certs"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -57,7 +56,7 @@ func (s *Session) PlanCertificates(ctx context.Context, onlyDue bool) (Plan, err
 	if !s.hosts.ManagedTLS() {
 		return Plan{}, errNotManaged("renew the certificates")
 	}
-	return s.plan(ctx, secure.CertificateJob(spec.Mode{RenewAll: !onlyDue}))
+	return s.plan(ctx, secure.CertificateJob(certs.Wish{All: !onlyDue}))
 }
 
 // PlanAuthority plans a step of the replacement of the certificate authority of managed TLS. No server restarts. It fails
@@ -70,7 +69,7 @@ func (s *Session) PlanAuthority(ctx context.Context, which authority.Step) (plan
 	case !tls.IsManaged():
 		return Plan{}, "", errNotManaged("replace the authority of the certificates")
 	}
-	plan, err = s.plan(ctx, secure.CertificateJob(spec.Mode{Authority: which}))
+	plan, err = s.plan(ctx, secure.CertificateJob(certs.Wish{Step: which}))
 	if err != nil {
 		return plan, "", err
 	}

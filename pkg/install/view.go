@@ -8,7 +8,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
@@ -46,7 +45,7 @@ type LockedOut struct {
 // A PlanStage has changes that are only safe after those before them are in force on all machines.
 type PlanStage struct {
 	Hosts []HostPlan `json:"hosts"` // as in [Plan]
-	guard action.Action
+	of    plan.Stage
 }
 
 // SwitchesTLS reports whether the stage belongs to the switch of TLS. Others only change logins.
@@ -97,8 +96,8 @@ func (p Plan) Len() int { return p.whole().Len() }
 
 // view returns the plan of a job as callers see it.
 func (s *scope) view(p plan.Plan, j ops.Job) Plan {
-	then := lists.Map(p.Then, func(st plan.Plan) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st.Guard} })
-	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts, hostView), Then: then, Notes: p.Notes, Order: p.Visits.Order(), Outage: p.Outage, LockedOut: lockedOut(p),
+	then := lists.Map(p.Stages[min(1, len(p.Stages)):], func(st plan.Stage) PlanStage { return PlanStage{lists.Map(st.Hosts, hostView), st} })
+	return Plan{Here: lists.Map(p.Here, changeView), Hosts: lists.Map(p.Hosts(), hostView), Then: then, Notes: p.Notes, Order: p.Order(), Outage: p.Outage, LockedOut: lockedOut(p),
 		of: p, job: j, made: s.events.Now()}
 }
 
@@ -117,9 +116,10 @@ func changeView(c plan.Change) Change {
 
 // whole returns the plan for its execution, without the steps that the caller has taken out.
 func (p Plan) whole() plan.Plan {
-	p.of.Here, p.of.Hosts = lists.Map(p.Here, Change.whole), lists.Map(p.Hosts, HostPlan.whole)
-	p.of.Then = lists.Map(p.Then, func(st PlanStage) plan.Plan {
-		return plan.Plan{Hosts: lists.Map(st.Hosts, HostPlan.whole), Guard: st.guard}
+	p.of.Here = lists.Map(p.Here, Change.whole)
+	p.of.Stages = lists.Map(append([]PlanStage{{p.Hosts, *p.of.First()}}, p.Then...), func(st PlanStage) plan.Stage {
+		st.of.Hosts = lists.Map(st.Hosts, HostPlan.whole)
+		return st.of
 	})
 	return p.of
 }

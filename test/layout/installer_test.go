@@ -15,7 +15,7 @@ const installer = "pkg/install/internal/"
 
 // stages returns the main packages of the installer. Each may import only those before it.
 func stages() []string {
-	return []string{"spec", "gather", "facts", "gather/live", "identity/admit", "plan/action", "plan", "secure/certs", "check/preflight", "check", "execute",
+	return []string{"spec", "gather", "facts", "gather/live", "identity/admit", "plan/action", "plan", "secure/certs", "check/preflight", "check", "execute/turn", "execute",
 		"ops", "ops/service", "ops/secure", "ops/setup", "ops/members", "ops/repair", "ops/migrate", "gather/snapshot"}
 }
 

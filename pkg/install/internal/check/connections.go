@@ -14,7 +14,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
-	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/program"
 )
@@ -22,12 +21,12 @@ import (
 // connections decides which restarts keep the connections of clients, and says how many clients must reconnect, and why.
 func (j judge) connections() error {
 	forecasts := make(map[string]inplace.Forecast) // for the first restart of each server
-	for _, st := range slices.Concat(j.plan.Starts(), lists.Flat(j.plan.Then, plan.Plan.Starts)) {
+	for _, st := range lists.Flat(j.plan.Stages, plan.Stage.Starts) {
 		if _, again := forecasts[st.Server]; again {
-			st.Do.Turn.InPlace = j.stopsFor(st.Do.Server) == ""
+			st.Do.Update.InPlace = j.stopsFor(st.Do.Server) == ""
 		} else if st.Restart {
 			forecasts[st.Server] = j.forecast(st)
-			st.Do.Turn.InPlace = forecasts[st.Server].Obstacle == ""
+			st.Do.Update.InPlace = forecasts[st.Server].Obstacle == ""
 		}
 	}
 	if j.State.Busy {
@@ -38,15 +37,11 @@ func (j judge) connections() error {
 
 // stopsFor returns why the operation stops a server in any case, or "".
 func (j judge) stopsFor(v inventory.Server) string {
-	switch job := j.plan.Job; {
-	case job.Maintenance != nil && job.Maintenance.Reboot:
-		return "the host reboots"
-	case job.Maintenance != nil:
-		return "the server is stopped for the command"
-	case job.Migrates || v.IsApache():
+	switch t := j.plan.TurnOf(v.Name); {
+	case t.Machine == "" && (t.Migrates || v.IsApache()):
 		return "Apache ZooKeeper cannot pass connections on"
-	case job.AtOnce || job.Has(spec.RescueStep):
-		return "the server is stopped"
+	case t.Stops != "":
+		return t.Stops
 	case j.Opts.CloseConnections:
 		return "--close-connections asks for that"
 	}
@@ -68,7 +63,7 @@ func (j judge) forecast(st plan.Start) inplace.Forecast {
 	case r != nil && r.Upload == nil && !r.Placed: // a rollback, whose program is on the host
 		return c.Machine.Forecast(c.Server, r.Source, nil)
 	}
-	return c.Machine.Forecast(c.Server, c.Server.Paths.Binary, c.Turn.Config)
+	return c.Machine.Forecast(c.Server, c.Server.Paths.Binary, c.Update.Config)
 }
 
 // needsNewProcess returns what a server cannot get in its present process, or "". That keeps its account, limits and flags.
@@ -79,7 +74,7 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 	switch {
 	case !j.State.Serving[v.Name]:
 		return "the server does not serve"
-	case c.Move != nil || c.Rename != nil || len(c.Turn.Leaves) > 0 || was.ConfigFile() != v.ConfigFile() || was.Paths.DataDir != v.Paths.DataDir || process.Lost:
+	case c.Move != nil || c.Rename != nil || len(c.Update.Leaves) > 0 || was.ConfigFile() != v.ConfigFile() || was.Paths.DataDir != v.Paths.DataDir || process.Lost:
 		return "the name or the paths of the server change"
 	case j.State.Found[v.Name].Standalone && len(j.Hosts.Servers) > 1: // its record must say so before it has followers
 		return "the server becomes a member of an ensemble"
@@ -91,7 +86,7 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 		return "the server runs with other flags"
 	case gather.AskAbout(m, "root "+v.Name, m.Zkctl(v).RunsAsRoot, process.PID):
 		return "the server runs as root"
-	case port != "" && port != strconv.Itoa(v.Ports.Client) && c.Turn.Config != nil:
+	case port != "" && port != strconv.Itoa(v.Ports.Client) && c.Update.Config != nil:
 		return "the port for clients changes"
 	}
 	return ""

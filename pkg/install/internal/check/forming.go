@@ -24,21 +24,21 @@ func (j judge) candidates(pl plan.Plan, prepared bool) []gather.Candidate {
 			continue
 		}
 		c, later := gather.Candidate{Server: v, Program: v.Paths.Binary}, false
-		for _, h := range pl.Hosts {
+		for _, h := range pl.Hosts() {
 			if !slices.Contains(h.Servers, v.Name) {
 				continue
 			}
 			later = !prepared && slices.ContainsFunc(h.Changes, func(ch plan.Change) bool { return repairs(ch, v.Name) })
 			if at := slices.IndexFunc(h.Starts, func(st plan.Start) bool { return st.Server == v.Name }); at >= 0 {
 				do := h.Starts[at].Do
-				c.Restarts, c.Config = true, do.Turn.Config
-				c.NewUnit = slices.ContainsFunc(do.Turn.Changes, func(ch plan.Change) bool { return ch.Step == spec.ServiceStep })
+				c.Restarts, c.Config = true, do.Update.Config
+				c.NewUnit = slices.ContainsFunc(do.Update.Changes, func(ch plan.Change) bool { return ch.Step == spec.ServiceStep })
 				c.Replaced = !prepared && do.Program != nil && do.Program.Late
 				if prepared {
 					c.Program = do.Program.Newest(c.Program)
 				}
 				// Its account may be unable to read the files before its turn, and only the new program may know its new keys.
-				later = later || slices.ContainsFunc(do.Turn.Changes, func(ch plan.Change) bool { return ch.Kind == plan.GivesMeta }) || c.Replaced && c.Config != nil
+				later = later || slices.ContainsFunc(do.Update.Changes, func(ch plan.Change) bool { return ch.Kind == plan.GivesMeta }) || c.Replaced && c.Config != nil
 			}
 		}
 		if !later && (c.Restarts || v.Role == inventory.Participant) {
@@ -113,6 +113,13 @@ func (j judge) checkLoaded(all []gather.Candidate) error {
 		do = "zkctl restart --only " + stale[0]
 	}
 	return &problem.Problem{On: strings.Join(stale, ", "), Err: errors.New("the certificate in use is not valid, and the new one has not been read"), Do: do}
+}
+
+// Prepared is the rule forming for a stage whose changes are made.
+func Prepared(in plan.Inputs, p plan.Plan) {
+	if p.RestartsAny() && !p.Migrates() {
+		Forming(in, p, true)
+	}
 }
 
 // Forming fails if the ensemble could not form again after a restart or an election. Running servers do

@@ -32,13 +32,13 @@ func linksFor(in plan.Inputs, starts []plan.Start) voterLinks {
 	in.Hosts.ReadTraits()
 	l := voterLinks{servers: plan.FormerVoters(in.State, starts), faults: in.Hosts.ClosedLinks()}
 	for _, f := range in.Prober.ClosedPorts() {
-		reconfigured := slices.ContainsFunc(starts, func(st plan.Start) bool { return st.Server == f.Server && st.Do.Turn.Config != nil })
+		reconfigured := slices.ContainsFunc(starts, func(st plan.Start) bool { return st.Server == f.Server && st.Do.Update.Config != nil })
 		if !reconfigured && !slices.ContainsFunc(l.faults, func(o hostfact.Fault) bool { return o.Server == f.Server && slices.Contains(o.From, f.From[0]) }) {
 			l.faults = append(l.faults, f)
 		}
 	}
 	for _, st := range starts {
-		if f, ok := in.Hosts.Misaddressed(st.Do.Server, in.State.Found[st.Server].Conf); ok && st.Do.Turn.Config == nil {
+		if f, ok := in.Hosts.Misaddressed(st.Do.Server, in.State.Found[st.Server].Conf); ok && st.Do.Update.Config == nil {
 			l.faults = append(l.faults, f)
 		}
 	}

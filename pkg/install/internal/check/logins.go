@@ -53,31 +53,31 @@ func (j judge) clients() error {
 		return nil
 	}
 	if drops || last == 0 {
-		plan.Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: first, Closing: closing}.Refuse)
+		plan.First().Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: first, Closing: closing}.Refuse)
 	}
-	if requires && last > 0 && last <= len(plan.Then) {
-		plan.Then[last-1].Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: then, Closing: nil}.Refuse)
+	if requires && last > 0 && last < len(plan.Stages) {
+		plan.Stages[last].Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: then, Closing: nil}.Refuse)
 	}
 	return nil
 }
 
 // reachesClients reports whether running servers get other files or users.
 func (j judge) reachesClients() bool {
-	return j.plan.RestartsAny() || len(j.plan.Then) > 0 || j.State.Auth.Reloads()
+	return j.plan.RestartsAny() || len(j.plan.Stages) > 1 || j.State.Auth.Reloads()
 }
 
 // older says what the program of a rollback does not support, and treats the clients that it would lock out as judge.clients does.
 func (j judge) older() error {
 	p := j.plan
-	p.ForClients = lists.Add(p.ForClients, lists.Filter(lists.Map(p.Hosts, func(h plan.HostPlan) string { return h.Older.Note() }), func(note string) bool { return note != "" })...)
-	change := lists.First(p.Hosts, func(h plan.HostPlan) bool { return h.Older.Logins != nil }).Older.Logins
+	p.ForClients = lists.Add(p.ForClients, lists.Filter(lists.Map(p.Hosts(), func(h plan.HostPlan) string { return h.Older.Note() }), func(note string) bool { return note != "" })...)
+	change := lists.First(p.Hosts(), func(h plan.HostPlan) bool { return h.Older.Logins != nil }).Older.Logins
 	if change == nil || len(j.State.Serving) == 0 {
 		return nil
 	}
 	lc := j.Prober.OlderCheck(*change)
 	found, err := lc.Find()
 	if p.LockedOut, p.ForClients = found, append(p.ForClients, lockoutNotes(found, err, j.Opts.AllowLockout)...); !j.Opts.AllowLockout {
-		p.Guard = action.Call(lc.Refuse)
+		p.First().Guard = action.Call(lc.Refuse)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (j judge) older() error {
 func closingPorts(es *facts.Ensemble, plan plan.Plan) map[string]inventory.Ports {
 	ports := make(map[string]inventory.Ports)
 	for _, v := range es.Hosts.Servers {
-		if plan.Job.Migrates && !v.Ports.OnlySecure() || !plan.Job.Has(spec.ConfigurationStep) || !plan.Restarts(v.Name) {
+		if plan.Migrates() && !v.Ports.OnlySecure() || !plan.Job.Has(spec.ConfigurationStep) || !plan.Restarts(v.Name) {
 			continue
 		}
 		port := func(key string) int {
@@ -142,7 +142,7 @@ func (j judge) znodes() error {
 		return nil
 	}
 	if plan.ForClients = append(plan.ForClients, what); !j.Opts.AllowLockout {
-		plan.Guard = action.Here(func() error {
+		plan.First().Guard = action.Here(func() error {
 			return &problem.Problem{Op: "change the logins", Err: errors.New("stopped, because " + what),
 				Do: "keep the logins and auth.superUser, and first install auth.acls that open these znodes, such as world:anyone:cdrwa. To go on anyway, run zkctl install --allow-lockout"}
 		})

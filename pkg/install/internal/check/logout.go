@@ -13,7 +13,7 @@ import (
 // a restore plans its starts later.
 func (j judge) logout() error {
 	var errs []error
-	migrates, restores := j.plan.Migration != nil, slices.Contains(j.plan.Job.Asks, safety.Restore)
+	migrates, restores := j.plan.Migrates(), slices.Contains(j.plan.Job.Asks, safety.Restore)
 	for _, m := range j.Hosts.Machines {
 		for _, v := range m.Servers {
 			starts := restores || slices.ContainsFunc(j.plan.Starts(), func(st plan.Start) bool { return st.Server == v.Name })

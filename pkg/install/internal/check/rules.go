@@ -93,18 +93,19 @@ func (j judge) weights() error {
 func (j judge) risks() error {
 	p, es := j.plan, j.State
 	servers := slices.Clone(es.Servers)
+	visits := len(p.Order()) > 0
 	for i, f := range servers { // a host whose server is down is visited first
-		servers[i].Serves = f.Serves || p.Job.Maintenance != nil && slices.ContainsFunc(p.Starts(), func(st plan.Start) bool { return st.Server == f.Name })
+		servers[i].Serves = f.Serves || visits && slices.ContainsFunc(p.Starts(), func(st plan.Start) bool { return st.Server == f.Name })
 	}
 	p.Outage = outageOf(es.Servers, *p)
-	briefly := func(server string) bool { return p.Restarts(server) && (p.Job.Maintenance == nil || p.Outage == "") }
+	briefly := func(server string) bool { return p.Restarts(server) && (!visits || p.Outage == "") }
 	p.Notes = slices.Concat(risk.Risks(servers, briefly, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
 	return nil
 }
 
 // forming refuses restarts after which the ensemble might not form again. A migration checks the files that it prepares.
 func (j judge) forming() error {
-	if j.plan.RestartsAny() && !j.plan.Job.Migrates {
+	if j.plan.RestartsAny() && !j.plan.Migrates() {
 		Forming(j.Inputs, *j.plan, false)
 	}
 	if j.plan.Job.Ahead && !j.plan.Job.Leaves() { // a server leaves before the plan repairs anything
@@ -118,7 +119,7 @@ func (j judge) forming() error {
 func (j judge) mounts() error {
 	var errs []error
 	op := j.plan.Job
-	for _, h := range j.plan.Hosts {
+	for _, h := range j.plan.Hosts() {
 		for _, name := range h.Servers {
 			writes := slices.ContainsFunc(h.Changes, func(c plan.Change) bool { return c.Server == name }) ||
 				slices.ContainsFunc(h.Starts, func(st plan.Start) bool { return st.Server == name })
@@ -145,7 +146,7 @@ func (j judge) commands() error {
 		if !concerned || j.Hosts.RunningCommand(m) == 0 {
 			continue
 		}
-		if job := j.plan.Job.Maintenance; job == nil || !slices.Contains(j.Hosts.Machines, m) || j.Hosts.Maintenance(m).For(*job, j.Events.Now()).Note.Job == "" {
+		if at := slices.Index(j.Hosts.Machines, m); at < 0 || !j.plan.Hosts()[at].Resumes {
 			return &problem.Problem{Err: fmt.Errorf("the command of an interrupted roll still runs on %s, and writes to %s", m.Name, j.Hosts.MaintenanceOf(m).OutputFile()),
 				Do: fmt.Sprintf("repeat that zkctl restart --run, which zkctl history shows; or wait; or end the command on that host with kill -- -%d", j.Hosts.RunningCommand(m))}
 		}
@@ -154,22 +155,17 @@ func (j judge) commands() error {
 }
 
 // Plan returns the plan with its risks and its guards. The first refusal makes the pass fail. Only the result of a pass that
-// has succeeded can be carried out. For a sequence, in has the state before its first stage, and the refusal of any stage refuses all.
+// has succeeded can be carried out.
 func Plan(in plan.Inputs, p plan.Plan) plan.Plan {
-	var table []func(judge) error
-	switch {
-	case p.Sequence != nil:
-		p.Sequence, table = lists.Map(p.Sequence, func(st plan.Plan) plan.Plan { return Plan(st.On, st) }), sequenceRules()
-	case !p.Outside:
-		p.Then, p.ForClients, p.Notes, table = slices.Clone(p.Then), slices.Concat(p.Notes, in.State.Auth.Notes()), nil, rules()
-	}
-	for _, rule := range table {
-		if in.Fail(rule(judge{in, &p})) || !in.Hosts.Sure() {
-			break
+	if !p.Outside {
+		p.Stages, p.ForClients, p.Notes = slices.Clone(p.Stages), slices.Concat(p.Notes, in.State.Auth.Notes()), nil
+		for _, rule := range rules() {
+			if in.Fail(rule(judge{in, &p})) || !in.Hosts.Sure() {
+				break
+			}
 		}
 	}
-	p.Notes = slices.Concat(p.GivenUp, p.Notes, p.ForClients)
-	p.Checked = in.Hosts.Sure() && !p.Job.Preview && !slices.ContainsFunc(p.Sequence, func(st plan.Plan) bool { return !st.Checked })
+	p.Notes, p.Checked = slices.Concat(p.GivenUp, p.Notes, p.ForClients), in.Hosts.Sure() && !p.Preview
 	return p
 }
 
@@ -182,7 +178,7 @@ func GivenUp(in plan.Inputs) error {
 func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
 	var notes []string
 	for i, m := range ad.Hosts.Machines {
-		replaces := slices.ContainsFunc(pl.Hosts[i].Changes, func(c plan.Change) bool { return c.Step == spec.BinaryStep || c.Step == spec.ProgramStep })
+		replaces := slices.ContainsFunc(pl.Hosts()[i].Changes, func(c plan.Change) bool { return c.Step == spec.BinaryStep || c.Step == spec.ProgramStep })
 		for _, in := range ad.Neighbours(m) {
 			note := fmt.Sprintf("ensemble %s uses %s too, and runs the new program from its next restart; set paths.binary to keep them apart", in.Ensemble, in.Binary)
 			if replaces && !slices.Contains(notes, note) && slices.ContainsFunc(m.Servers, func(v inventory.Server) bool { return v.Paths.Binary == in.Binary }) {
@@ -196,7 +192,7 @@ func sharingNotes(ad *admit.Admission, pl plan.Plan) []string {
 // history refuses a plan that could lose acknowledged data.
 func (j judge) history() error {
 	es, facts, plan := j.State, j.State.Servers, j.plan
-	if plan.Empty() || plan.Records || plan.Job.Preview { // the starts of a preview are for data that do not exist yet
+	if plan.Empty() || plan.Records || plan.Preview { // the starts of a preview are for data that do not exist yet
 		return nil
 	}
 	members := slices.Contains(plan.Job.Asks, safety.Members) && !plan.Job.Ahead // else they are checked when the stage is due
@@ -232,7 +228,7 @@ func (j judge) history() error {
 		}
 		chosen := es.Hosts.ChosenNames()
 		if kind == safety.Stop { // with those on sick hosts
-			chosen = lists.Add(chosen, lists.Flat(plan.Hosts, stopsOf)...)
+			chosen = lists.Add(chosen, lists.Flat(plan.Hosts(), stopsOf)...)
 		}
 		errs = append(errs, checkStep(facts, kind, chosen))
 	}
@@ -288,7 +284,7 @@ func (j judge) quorum() error {
 // outageOf returns [plan.Plan.Outage].
 func outageOf(facts []safety.Server, plan plan.Plan) string {
 	var stopped, started, rolled []string
-	for _, h := range plan.Hosts {
+	for _, h := range plan.Hosts() {
 		stopped = append(stopped, h.Stops...)
 		for _, c := range h.Changes {
 			if c.Step == spec.StepStart { // a restore lists its starts as changes
@@ -297,16 +293,13 @@ func outageOf(facts []safety.Server, plan plan.Plan) string {
 		}
 		for _, st := range h.Starts {
 			started = append(started, st.Server)
-			if st.Restart && plan.Job.AtOnce {
-				stopped = append(stopped, st.Server)
-			} else if st.Restart {
+			if st.Restart {
 				rolled = append(rolled, st.Server)
 			}
 		}
 	}
-	for _, visit := range plan.Visits.Left { // it takes much longer than a restart
-		names := spec.Names(visit.Servers())
-		if outage := risk.Outage(facts, risk.Stops{Stopped: names, Started: started}); outage != "" && len(facts) <= 2 {
+	for _, t := range plan.First().Turns {
+		if outage := risk.Outage(facts, risk.Stops{Stopped: t.Servers, Started: started}); t.Machine != "" && outage != "" && len(facts) <= 2 {
 			return outage
 		}
 	}

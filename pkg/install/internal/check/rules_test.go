@@ -47,6 +47,7 @@ import (
 type world struct {
 	forecast inplace.Forecast // of every server
 	judge
+	series   []plan.Plan
 	t        *testing.T
 	report   readiness.Report // of the files of zk2
 	stale    []string         // servers that use an invalid certificate
@@ -66,7 +67,7 @@ type row struct {
 func when(name, want string, edits ...func(*world)) row { return row{name, want, edits} }
 
 func ahead(w *world)       { w.plan.Job.Ahead = true }
-func noRestart(w *world)   { w.plan.Hosts[1].Starts = nil }
+func noRestart(w *world)   { w.plan.Hosts()[1].Starts = nil }
 func mayLockOut(w *world)  { w.Opts.AllowLockout = true }
 func zk3Down(w *world)     { w.State.Servers[2].Serves, w.State.Servers[2].Runs = false, false }
 func zk2Down(w *world)     { w.State.Servers[1].Runs = false }
@@ -145,24 +146,23 @@ func expired(itself bool) func(*world) {
 	}
 }
 
-// sequence replaces the plan by stages, which concern zk2.
+// sequence gives the world a series of plans, which concern zk2.
 func sequence(stages ...func(*plan.Plan)) func(*world) {
 	return func(w *world) {
-		*w.plan = plan.Plan{}
 		for _, edit := range stages {
-			st := plan.Plan{On: newWorld(w.t).Inputs, Hosts: make([]plan.HostPlan, 1)}
+			st := plan.Plan{On: newWorld(w.t).Inputs, Stages: []plan.Stage{{Hosts: make([]plan.HostPlan, 1)}}}
 			st.On.Hosts.Only = []string{"zk2"}
 			edit(&st)
-			w.plan.Sequence = append(w.plan.Sequence, st)
+			w.series = append(w.series, st)
 		}
 	}
 }
 
-func stop(st *plan.Plan)      { st.Hosts[0].Stops = []string{"zk2"} }
+func stop(st *plan.Plan)      { st.Hosts()[0].Stops = []string{"zk2"} }
 func uninstall(st *plan.Plan) { st.Job.Asks = []safety.Kind{safety.Uninstall} }
 func startAt(address string) func(*plan.Plan) {
 	return func(st *plan.Plan) {
-		st.On.Hosts.Servers[1].Address, st.Hosts[0].Starts = address, []plan.Start{{Server: "zk2"}}
+		st.On.Hosts.Servers[1].Address, st.Hosts()[0].Starts = address, []plan.Start{{Server: "zk2"}}
 	}
 }
 
@@ -189,7 +189,7 @@ var tables = map[string][]row{
 		when("one of three restarts", ""),
 		when("one of two restarts", "only zk1 and zk2 can vote", zk3Down),
 		when("voters leave", "the failure of 1 of its servers instead of 3", fourLeave),
-		when("two stop", "does not serve after this plan", noRestart, func(w *world) { w.plan.Hosts[1].Stops = []string{"zk2", "zk3"} }),
+		when("two stop", "does not serve after this plan", noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2", "zk3"} }),
 	},
 	"mounts": {
 		when("all are there", ""),
@@ -207,7 +207,7 @@ var tables = map[string][]row{
 		when("nothing starts", "", killsAtLogout, noRestart),
 		when("a restore starts them later", "enable-linger", killsAtLogout, noRestart, asks(safety.Restore)),
 		when("the server has a unit", "", killsAtLogout, withUnit),
-		when("Apache's has none", "enable-linger", killsAtLogout, withUnit, func(w *world) { w.plan.Migration = &plan.Migrants{} }),
+		when("Apache's has none", "enable-linger", killsAtLogout, withUnit, inTurn(plan.Turn{Migrates: true})),
 	},
 	"history": {
 		when("a restart", ""),
@@ -221,8 +221,8 @@ var tables = map[string][]row{
 	"quorum": {
 		when("all serve", ""),
 		when("another is down", "it would interrupt the service", zk3Down),
-		when("it starts first", "", zk3Down, func(w *world) { w.plan.Hosts[2].Starts = []plan.Start{{Server: "zk3"}} }),
-		when("two share a machine", "zk2 and zk3 share a machine", func(w *world) { w.plan.Visits.Left = []plan.Visit{w.Hosts.All[1:]} }),
+		when("it starts first", "", zk3Down, func(w *world) { w.plan.Hosts()[2].Starts = []plan.Start{{Server: "zk3"}} }),
+		when("two share a machine", "zk2 and zk3 share a machine", inTurn(plan.Turn{Servers: []string{"zk2", "zk3"}})),
 		when("with --at-once", "", zk3Down, func(w *world) { w.plan.Job.MayInterrupt = true }),
 	},
 	"commands": {
@@ -272,13 +272,13 @@ var tables = map[string][]row{
 			w.forecast = inplace.Forecast{Clients: 7, Secure: 2, Impatient: 1, Pause: 3 * time.Second}
 		}),
 		when("the server refuses", "2 clients will have to reconnect, possibly more than once: no.", func(w *world) { w.forecast.Obstacle = "no" }),
-		when("another unit", "the unit has changed", func(w *world) { w.plan.Hosts[1].Starts[0].Do.Rec.Started = map[string]string{"unit": "new"} }),
-		when("another name", "the name or the paths of the server change", func(w *world) { w.plan.Hosts[1].Starts[0].Do.Rename = &plan.Rename{} }),
+		when("another unit", "the unit has changed", func(w *world) { w.plan.Hosts()[1].Starts[0].Do.Rec.Started = map[string]string{"unit": "new"} }),
+		when("another name", "the name or the paths of the server change", func(w *world) { w.plan.Hosts()[1].Starts[0].Do.Rename = &plan.Rename{} }),
 		when("a release that cannot", "zkctl before 0.5.0", func(w *world) {
-			w.plan.Hosts[1].Starts[0].Do.Program = &action.Replacement{Next: program.Info{Version: "v0.4.0"}}
+			w.plan.Hosts()[1].Starts[0].Do.Program = &action.Replacement{Next: program.Info{Version: "v0.4.0"}}
 		}),
-		when("a reboot", "the host reboots", func(w *world) { w.plan.Job.Maintenance = &maintain.Job{Reboot: true} }),
-		when("the leader is stopped", "6 clients will have to", func(w *world) { w.plan.Hosts[1].Starts[0].Server, w.Opts.CloseConnections = "zk1", true }),
+		when("a reboot", "the host reboots", inTurn(plan.Turn{Servers: []string{"zk2"}, Stops: "the host reboots"})),
+		when("the leader is stopped", "6 clients will have to", func(w *world) { w.plan.Hosts()[1].Starts[0].Server, w.Opts.CloseConnections = "zk1", true }),
 		when("none restarts", "", noRestart),
 	},
 	"clients": {
@@ -303,19 +303,35 @@ var tables = map[string][]row{
 	},
 }
 
-func older(l gather.Lacks) func(*world) { return func(w *world) { w.plan.Hosts[1].Older = l } }
+func older(l gather.Lacks) func(*world) { return func(w *world) { w.plan.Hosts()[1].Older = l } }
+
+func inTurn(t plan.Turn) func(*world) {
+	return func(w *world) { w.plan.First().Turns = []plan.Turn{t} }
+}
 
 func patching(name string) func(*world) { return func(w *world) { w.patching = name } }
 
 func onlyStarts(w *world) {
-	w.plan.Hosts[1].Starts = []plan.Start{{Server: "zk2", Do: plan.Launch{Server: w.Hosts.Servers[1]}}}
+	w.plan.Hosts()[1].Starts = []plan.Start{{Server: "zk2", Do: plan.Launch{Server: w.Hosts.Servers[1]}}}
 }
 
-func repairsID(w *world) { w.plan.Hosts[1].Changes = []plan.Change{{Server: "zk2", Step: spec.IDStep}} }
+func repairsID(w *world) {
+	w.plan.Hosts()[1].Changes = []plan.Change{{Server: "zk2", Step: spec.IDStep}}
+}
+
+func nameOf[J judge | seriesJudge](rule func(J) error) string {
+	return path.Ext(runtime.FuncForPC(reflect.ValueOf(rule).Pointer()).Name())[1:]
+}
 
 func TestRules(t *testing.T) {
-	for _, rule := range append(rules(), sequenceRules()...) {
-		name := path.Ext(runtime.FuncForPC(reflect.ValueOf(rule).Pointer()).Name())[1:]
+	all := make(map[string]func(*world) error)
+	for _, rule := range rules() {
+		all[nameOf(rule)] = func(w *world) error { return rule(w.judge) }
+	}
+	for _, rule := range seriesRules() {
+		all[nameOf(rule)] = func(w *world) error { return rule(seriesJudge{w.Inputs, w.series}) }
+	}
+	for name, rule := range all {
 		rows := tables[name]
 		if !slices.ContainsFunc(rows, func(r row) bool { return r.want == "" }) || !slices.ContainsFunc(rows, func(r row) bool { return r.want != "" }) {
 			t.Errorf("rule %s needs a table with a plan that it accepts, and one that it objects to", name)
@@ -338,15 +354,15 @@ func TestSequenceIsCheckedAsWhole(t *testing.T) {
 	for name, edit := range map[string]func(*world){
 		"accepted":           func(*world) {},
 		"a stage is refused": otherID,
-		"a preview":          func(w *world) { w.plan.Job.Preview = true },
+		"a preview":          func(w *world) { w.plan.Preview = true },
 		"the wrong order":    asks(safety.Uninstall),
 	} {
 		w := newWorld(t)
 		edit(w)
 		w.plan.On = w.Inputs
-		whole := plan.Plan{Sequence: []plan.Plan{w.Outside("ensemble", plan.Change{}), *w.plan}}
-		var got plan.Plan
-		said := w.verdict(func(judge) error { got = Plan(w.Inputs, whole); return nil })
+		whole := plan.Series{Plans: []plan.Plan{w.Outside("ensemble", plan.Change{}), *w.plan}}
+		var got plan.Series
+		said := w.verdict(func(*world) error { got = Series(w.Inputs, whole); return nil })
 		if got.Checked != (name == "accepted") {
 			t.Errorf("%s: checked is %v: %s", name, got.Checked, said)
 		}
@@ -364,15 +380,15 @@ func newWorld(t *testing.T) *world {
 	auth := &facts.Logins{Found: map[string]authplan.Found{}, Stages: authplan.Stages{{}}, Versions: map[string][]facts.AuthVersion{"zk1": nil}}
 	auth.Goal.Clients = authplan.Offered
 	es := &facts.Ensemble{Hosts: hosts, Found: map[string]gather.Server{}, Serving: map[string]bool{}, Busy: true, Auth: auth}
-	p := &plan.Plan{Job: spec.Intent{Steps: []spec.Step{spec.ConfigurationStep}, Asks: []safety.Kind{safety.Members}}}
+	p := &plan.Plan{Stages: make([]plan.Stage, 1), Job: spec.Intent{Steps: []spec.Step{spec.ConfigurationStep}, Asks: []safety.Kind{safety.Members}}}
 	for i, v := range hosts.Servers {
 		hosts.All[i].Host, hosts.All[i].Facts.Home = &gate.Host{}, "/root"
 		es.Servers = append(es.Servers, safety.Server{Name: v.Name, ID: v.ID, Reached: true, Data: safety.Held, Runs: true, Serves: true, Mode: "follower", Members: []int{1, 2, 3}})
 		conf := gather.Config{Settings: inventory.Config{{Key: "clientPort", Value: "2181"}}, TLS: tlsplan.Found{Level: tlsplan.Preferred, Store: spec.StoreOf(v)}}
 		es.Found[v.Name], es.Serving[v.Name] = gather.Server{Runs: true, Conf: conf, Current: v}, true
-		p.Hosts = append(p.Hosts, plan.HostPlan{Host: v.Name, Servers: []string{v.Name}})
+		p.First().Hosts = append(p.Hosts(), plan.HostPlan{Host: v.Name, Servers: []string{v.Name}})
 	}
-	es.Servers[0].Mode, p.Hosts[1].Starts = "leader", []plan.Start{{Server: "zk2", Restart: true, Do: plan.Launch{Machine: hosts.All[1], Server: hosts.Servers[1], Turn: &plan.Turn{}}}}
+	es.Servers[0].Mode, p.Hosts()[1].Starts = "leader", []plan.Start{{Server: "zk2", Restart: true, Do: plan.Launch{Machine: hosts.All[1], Server: hosts.Servers[1], Update: &plan.Update{}}}}
 	return &world{t: t, forecast: inplace.Forecast{Clients: 2}, judge: judge{plan.Inputs{Opts: opts, Hosts: hosts, Gate: &admit.Admission{Hosts: hosts}, State: es, Prober: &live.Prober{Hosts: hosts}}, p}}
 }
 
@@ -421,18 +437,18 @@ func (w *world) giveFacts() {
 }
 
 // verdict returns the refusal of a rule, or what it adds to the plan.
-func (w *world) verdict(rule func(judge) error) string {
+func (w *world) verdict(rule func(*world) error) string {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	err := w.Hosts.Decide(ctx, w.giveFacts)
 	cancel() // any other question fails
 	if err == nil {
-		err = w.Hosts.Decide(ctx, func() { w.Fail(rule(w.judge)) })
+		err = w.Hosts.Decide(ctx, func() { w.Fail(rule(w)) })
 	}
 	if err != nil {
 		return fmt.Sprint(err, problem.Remedies(err))
 	}
 	said := slices.Concat(w.plan.Notes, w.plan.ForClients, []string{w.plan.Outage})
-	if w.plan.Guard != nil {
+	if w.plan.First().Guard != nil {
 		said = append(said, "guarded")
 	}
 	return strings.Join(strings.Fields(strings.Join(said, " ")), " ")

@@ -30,21 +30,17 @@ type Execution struct {
 	History *history // nil if the changes are not logged on the hosts
 }
 
-// Apply makes the changes of a checked plan. The result is empty if a plan without a sequence is refused before its first change.
-// A sequence ends with the stages in last, which must be Outside: no rule concerns them.
-func Apply(ctx context.Context, pl plan.Plan, last ...plan.Plan) (results []HostResult, err error) {
+// ApplySeries makes the changes of a checked series. It ends with the plans in last, which must be Outside: no rule concerns them.
+func ApplySeries(ctx context.Context, pl plan.Series, last ...plan.Plan) (results []HostResult, err error) {
 	if !pl.Checked {
 		return nil, errUnchecked
 	}
-	if pl.Sequence == nil {
-		return applyStage(ctx, pl)
-	}
-	left := slices.Concat(pl.Sequence, last)
+	left := slices.Concat(pl.Plans, last)
 	var trials error
-	err = pl.On.Locks.While(ctx, func() error { // the revision comes first, because all stages depend on the new members
+	err = pl.On.Locks.While(ctx, func() error { // the revision comes first, because all plans depend on the new members
 		return (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
 			for _, st := range left {
-				res, err := applyStage(ctx, st)
+				res, err := Apply(ctx, st)
 				if _, only := errors.AsType[trialError](err); only { // the members must not stay half changed for it
 					trials, err = errors.Join(trials, err), nil
 				}
@@ -64,16 +60,17 @@ func Apply(ctx context.Context, pl plan.Plan, last ...plan.Plan) (results []Host
 	return append(results, NotDone(left...)...), errors.Join(err, trials)
 }
 
-func applyStage(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
+// Apply makes the changes of a checked plan. The result is empty if it is refused before its first change.
+func Apply(ctx context.Context, pl plan.Plan) ([]HostResult, error) {
 	switch {
 	case pl.Empty():
 		return nil, nil
 	case pl.Outside:
 		ex, results := &Execution{Inputs: pl.On}, NotDone(pl)
-		ex.changeOn(ctx, &gather.Machine{Name: pl.Hosts[0].Host}, pl.Hosts[0], &results[0])
+		ex.changeOn(ctx, &gather.Machine{Name: pl.Hosts()[0].Host}, pl.Hosts()[0], &results[0])
 		return results, results[0].err
-	case pl.Guard != nil:
-		if err := pl.Guard(ctx, nil); err != nil {
+	case pl.Checked && pl.First().Guard != nil:
+		if err := pl.First().Guard(ctx, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -90,18 +87,22 @@ func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResul
 		if err := ex.Gate.AdmitLocked(ctx, pl.Job); err != nil {
 			return err
 		}
-		if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, pl.Hosts[0].Host)); err != nil {
+		if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, pl.Hosts()[0].Host)); err != nil {
 			return err
 		}
 		if err := pl.Recheck(ctx, nil); err != nil {
 			return err
 		}
-		results = lists.Map(pl.Hosts, newResult)
-		for i, h := range pl.Hosts {
-			results[i].NotDone = append(results[i].NotDone, lists.Flat(h.Then, func(later plan.HostPlan) []string { return newResult(later).NotDone })...)
+		results = lists.Map(pl.Hosts(), newResult)
+		for _, stage := range pl.Stages[1:] {
+			for i, h := range stage.Hosts {
+				results[i].NotDone = append(results[i].NotDone, newResult(h).NotDone...)
+			}
 		}
 		of := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
-		ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool { return pl.Hosts[of(m)].Concerns(v.Name) })
+		ex.History = ex.BeginHistory(ctx, func(m *gather.Machine, v inventory.Server) bool {
+			return slices.ContainsFunc(pl.Stages, func(s plan.Stage) bool { return s.Hosts[of(m)].Concerns(v.Name) })
+		})
 		defer ex.History.End(ctx, func(m *gather.Machine) string { return results[of(m)].Error })
 		if err := ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) }); err != nil {
 			return err
@@ -120,7 +121,7 @@ func (e trialError) Unwrap() error { return e.error }
 func (ex *Execution) tryJobs(ctx context.Context, pl plan.Plan, results []HostResult) error {
 	at := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
 	trials := func(m *gather.Machine) []plan.Change {
-		return lists.Filter(pl.Hosts[at(m)].Changes, func(c plan.Change) bool { return c.Kind == plan.TriesJobs })
+		return lists.Filter(pl.Hosts()[at(m)].Changes, func(c plan.Change) bool { return c.Kind == plan.TriesJobs })
 	}
 	machines := lists.Filter(ex.Hosts.Machines, func(m *gather.Machine) bool { return len(trials(m)) > 0 })
 	err := ex.Hosts.Each(ctx, machines, func(ctx context.Context, m *gather.Machine) error {
@@ -140,14 +141,14 @@ func (ex *Execution) tryJobs(ctx context.Context, pl plan.Plan, results []HostRe
 }
 
 // change makes the changes on all machines in parallel.
-func (ex *Execution) change(ctx context.Context, plan plan.Plan, results []HostResult) {
+func (ex *Execution) change(ctx context.Context, hosts []plan.HostPlan, results []HostResult) {
 	machines := slices.Clone(ex.Hosts.Machines)
-	for _, h := range plan.Hosts[len(machines):] { // sick ones, whose changes know their connections
+	for _, h := range hosts[len(machines):] { // sick ones, whose changes know their connections
 		machines = append(machines, &gather.Machine{Name: h.Host})
 	}
 	err := ex.Hosts.Each(ctx, machines, func(ctx context.Context, m *gather.Machine) error {
 		i := slices.Index(machines, m)
-		ex.changeOn(ctx, m, plan.Hosts[i], &results[i])
+		ex.changeOn(ctx, m, hosts[i], &results[i])
 		return nil
 	})
 	if err != nil { // ctx ended before some machines were started
@@ -212,8 +213,8 @@ func (ex *Execution) guarded(ctx context.Context, m *gather.Machine, host, what 
 	return err
 }
 
-// continueWith makes the changes of a later stage of a plan. All servers must serve first.
-func (ex *Execution) continueWith(ctx context.Context, stage plan.Plan, results []HostResult) error {
+// begin prepares a later stage of a plan. All servers must serve first.
+func (ex *Execution) begin(ctx context.Context, stage plan.Stage) error {
 	if _, err := ex.Prober.Verify(ctx); err != nil {
 		return err
 	}
@@ -222,13 +223,8 @@ func (ex *Execution) continueWith(ctx context.Context, stage plan.Plan, results 
 			return err
 		}
 	}
-	forget := ex.Hosts.Prefetch(ctx)
-	err := ex.Hosts.Decide(ctx, ex.State.ReadHosts) // the stages before have changed them
-	forget()
-	if err != nil {
-		return err
-	}
-	return ex.Run(ctx, stage, results)
+	defer ex.Hosts.Prefetch(ctx)()
+	return ex.Hosts.Decide(ctx, ex.State.ReadHosts) // the stages before have changed them
 }
 
 // Run makes all changes of a plan, stage by stage. If a machine fails, the others finish that stage.
@@ -238,24 +234,26 @@ func (ex *Execution) Run(ctx context.Context, pl plan.Plan, results []HostResult
 			return err
 		}
 	}
-	ex.change(ctx, pl, results)
-	ex.roll(ctx, pl, results)
-	err := failures(results)
-	for _, st := range pl.Then {
-		if err == nil {
-			err = ex.continueWith(ctx, plan.Plan{Hosts: st.Hosts, Guard: st.Guard, Job: spec.Intent{Mode: pl.Job.Mode}}, results)
+	for n, stage := range pl.Stages {
+		if n > 0 {
+			if err := ex.begin(ctx, stage); err != nil {
+				return err
+			}
+		}
+		ex.change(ctx, stage.Hosts, results)
+		if (&Roller{Execution: ex, Results: results}).roll(ctx, pl.Job, stage); failures(results) != nil {
+			break
 		}
 	}
-	return err
+	return failures(results)
 }
 
 // RunStep makes the changes of one step on all machines.
 func (ex *Execution) RunStep(ctx context.Context, pl plan.Plan, name spec.Step, results []HostResult) error {
-	pl.Hosts = slices.Clone(pl.Hosts)
-	for i, h := range pl.Hosts {
-		pl.Hosts[i].Changes = lists.Filter(h.Changes, func(c plan.Change) bool { return c.Step == name })
-	}
-	ex.change(ctx, pl, results)
+	ex.change(ctx, lists.Map(pl.Hosts(), func(h plan.HostPlan) plan.HostPlan {
+		h.Changes = lists.Filter(h.Changes, func(c plan.Change) bool { return c.Step == name })
+		return h
+	}), results)
 	return failures(results)
 }
 

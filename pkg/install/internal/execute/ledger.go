@@ -64,7 +64,7 @@ func (ex *Execution) ImpactOf(j spec.Intent) impact {
 // Recording calls do between the two updates of the records. results are those of the machines, which do fills in; nil if
 // it does not.
 func (ex *Execution) Recording(ctx context.Context, e impact, results []HostResult, do func() error) error {
-	if e == keeps || ex.Gate.Revising { // a stage of a sequence is only a part of its revision
+	if e == keeps || ex.Gate.Revising { // a plan of a series is only a part of its revision
 		return do()
 	}
 	ex.Gate.Revising = true
@@ -356,7 +356,7 @@ func (ex *Execution) PlanRecords(ctx context.Context, pl *plan.Plan) error {
 			what += fmt.Sprintf(" (revision %d of the inventory)", revisions[len(revisions)-1].Number)
 		}
 		pl.Records = true
-		pl.Hosts[i].Changes = append(pl.Hosts[i].Changes, plan.Change{Step: "record", What: what, Apply: func(ctx context.Context, m *gather.Machine) error {
+		pl.Hosts()[i].Changes = append(pl.Hosts()[i].Changes, plan.Change{Step: "record", What: what, Apply: func(ctx context.Context, m *gather.Machine) error {
 			return r.writeRecord(ctx, m, updates[m])
 		}})
 	}

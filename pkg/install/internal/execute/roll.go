@@ -10,6 +10,8 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
@@ -17,65 +19,93 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
 
-// Roller makes the starts of a plan into the steps of a roll, and records their results.
+// Roller takes the turns of a stage, and records their results.
 type Roller struct {
 	*Execution
 	Results []HostResult
 
-	files sync.Mutex // lets one turn at a time write, because servers may share a program and a crontab
-	mu    sync.Mutex // for results
+	mu sync.Mutex // for Results
 }
 
-// roll starts all servers that are down, and then restarts those that run with older files: see [roll.Roll.Restart].
-func (ex *Execution) roll(ctx context.Context, pl plan.Plan, results []HostResult) {
-	r := &Roller{Execution: ex, Results: results}
-	defer r.discardPrograms(ctx, pl)
-	if pl.Job.Has(spec.ProgramStep) {
-		r.rollPrograms(ctx, pl)
-		return
-	}
-	if pl.Migration != nil {
-		r.migrate(ctx, pl)
-		return
-	}
-	if pl.Job.Maintenance != nil {
-		r.visitAll(ctx, pl)
-		return
-	}
-	r.renewInTurn(ctx, pl)
-	var starts, restarts []plan.Start
-	for i, h := range pl.Hosts {
-		for _, st := range h.Starts {
-			switch {
-			case results[i].err != nil: // already reported
-			case st.Restart:
-				restarts = append(restarts, st)
-			default:
-				starts = append(starts, st)
-			}
+// roll takes the turns of a stage whose changes are made. After a failure, servers are still started, but none is stopped.
+func (r *Roller) roll(ctx context.Context, job spec.Intent, stage plan.Stage) {
+	defer r.close(ctx, stage)
+	r.renewInTurn(ctx, stage)
+	run := r.newRun(ctx, job, stage)
+	if stage.Ready != nil && failures(r.Results) == nil {
+		if err := stage.Ready(ctx, nil); err != nil {
+			r.fail(stage.Turns[0].Servers[0], err)
+			return
 		}
 	}
-	run := r.newRoll(pl)
-	if len(restarts) > 0 {
-		run.Readdressed = ex.Prober.Readdressed(ctx)
-		if ex.State.Auth != nil { // they too must wait for the new member list
-			run.Readdressed = append(run.Readdressed, ex.State.Auth.Strangers...)
+	turns := r.turns(ctx, run, stage)
+	if run.Start(ctx, turns); !slices.ContainsFunc(stage.Turns, isSingle) {
+		return
+	}
+	if failures(r.Results) != nil {
+		r.Events.Note(spec.PhaseStart, "", "no server was restarted because a host failed; fix that host and run the command again")
+		return
+	}
+	run.Join(ctx, turns)
+	if err := r.Hosts.Decide(ctx, func() { check.Prepared(r.Inputs, plan.Plan{Job: job, Stages: []plan.Stage{stage}}) }); err != nil {
+		r.fail(lists.First(stage.Turns, isSingle).Servers[0], err)
+		return
+	}
+	run.Take(ctx, turns)
+}
+
+func isSingle(t plan.Turn) bool { return t.Order != roll.AtOnce }
+
+func (r *Roller) newRun(ctx context.Context, job spec.Intent, stage plan.Stage) *plan.Run {
+	run := &plan.Run{Inputs: r.Inputs, Roll: &roll.Roll{Ensemble: rolled{r.Execution, r.Prober}, Servers: r.Hosts.Servers, Votes: r.State.Votes(),
+		MayInterrupt: job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout, Serves: len(r.State.Serving) > 0}}
+	run.Make = func(c plan.Change) action.Action {
+		return func(ctx context.Context, m *gather.Machine) error { return r.ChangeOne(ctx, m, c) }
+	}
+	run.Done = func(server, what string) { r.record(server, func(res *HostResult) { Done(res, what) }) }
+	run.Undone = func(server, what string) { r.record(server, func(res *HostResult) { res.undone(what) }) }
+	if slices.ContainsFunc(stage.Turns, func(t plan.Turn) bool { return isSingle(t) && !t.KeepsMembers }) {
+		if run.Readdressed = r.Prober.Readdressed(ctx); r.State.Auth != nil { // they too must wait for the new member list
+			run.Readdressed = append(run.Readdressed, r.State.Auth.Strangers...)
 		}
 	}
-	run.Base = slices.DeleteFunc(plan.FormerVoters(ex.State, starts), func(v inventory.Server) bool { return slices.Contains(run.Readdressed, v.Name) })
-	starts, restarts = r.startDemoted(ctx, starts, restarts)
-	first, then := r.steps(pl, starts), r.steps(pl, restarts)
-	run.Start(ctx, first, then)
-	defer r.FinishMoves(ctx, append(slices.Clone(starts), restarts...))
-	if len(restarts) == 0 {
-		return
+	first := lists.Filter(stage.Starts(), func(st plan.Start) bool { return !st.Restart && !st.Do.Server.Apache.IsSet() }) // those have no record
+	run.Base = slices.DeleteFunc(plan.FormerVoters(r.State, first), func(v inventory.Server) bool { return slices.Contains(run.Readdressed, v.Name) })
+	return run
+}
+
+// turns returns the turns of the machines that have not failed. If others have to restart, a server that is down and becomes an
+// observer is first started as a voter.
+func (r *Roller) turns(ctx context.Context, run *plan.Run, stage plan.Stage) (turns []*roll.Turn) {
+	for _, planned := range stage.Turns {
+		server := planned.Servers[0]
+		starts := lists.Filter(stage.Starts(), func(st plan.Start) bool { return slices.Contains(planned.Servers, st.Server) })
+		if r.result(server).err != nil {
+			continue
+		}
+		if !isSingle(planned) && len(starts) > 0 && slices.ContainsFunc(stage.Turns, isSingle) && turn.StartVoter(ctx, run, &starts[0]) {
+			planned.Order = roll.ByRole
+		}
+		if t := planned.Actions(run, planned, starts); t != nil {
+			t.Done, turns = func(err error) { r.fail(server, err) }, append(turns, t)
+		}
 	}
-	if failures(results) != nil {
-		ex.Events.Note(spec.PhaseStart, "", "no server was restarted because another host failed; fix that host and run the command again")
-		return
+	return turns
+}
+
+// close finishes the moves of data, and removes the uploads and whatever else the turns no longer need.
+func (r *Roller) close(ctx context.Context, stage plan.Stage) {
+	r.FinishMoves(ctx, stage.Starts())
+	for _, st := range lists.Filter(stage.Starts(), func(st plan.Start) bool { return st.Do.Program != nil }) {
+		if err := st.Do.Program.Discard(ctx); err != nil {
+			r.Events.Note(spec.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
+		}
 	}
-	run.Join(ctx, first, then)
-	r.restartAll(ctx, pl, run, then)
+	if stage.Close != nil {
+		if err := stage.Close(ctx, nil); err != nil {
+			r.Events.Note(spec.PhaseVerify, "", "warning: "+err.Error())
+		}
+	}
 }
 
 // rolled is the ensemble of an execution. It implements [roll.Ensemble].
@@ -95,58 +125,13 @@ func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration
 	return end(what, e.guarded(ctx, e.Hosts.MachineOf(server), server, what, do))
 }
 
-// startDemoted prepares the starts of servers that become observers. If others have to restart, it starts such a server as
-// a voter, and adds its restart to theirs. It returns the starts and restarts that are left to do.
-func (r *Roller) startDemoted(ctx context.Context, starts, restarts []plan.Start) (left, again []plan.Start) {
-	again = restarts
-	for _, st := range starts {
-		if st.Do.Demoted != nil && len(restarts) > 0 && r.startVoter(ctx, st) {
-			st.Restart, st.Why = true, "it becomes an observer"
-			again = append(again, st)
-			continue
-		}
-		left = append(left, st)
-	}
-	return left, again
-}
-
-// startVoter starts a server with its former zoo.cfg, and reports whether that was possible. If it was not, the server may
-// need the new one.
-func (r *Roller) startVoter(ctx context.Context, st plan.Start) bool {
-	if st.Do.Turn.Config == nil || st.Do.Move != nil || st.Do.Rename != nil {
-		return false
-	}
-	what := "start server " + st.Server + " with its vote, which the others need until they have restarted"
-	if err := r.controlled(ctx, st.Server, what, func(ctx context.Context) error { return startAsBefore(ctx, st.Do) }); err != nil {
-		return false
-	}
-	Done(r.result(st.Server), st.What())
-	return true
-}
-
-// relocate moves the data of a stopped server, if its start requires it.
-func (r *Roller) relocate(ctx context.Context, st plan.Start) error {
-	if st.Do.Move == nil {
-		return nil
-	}
-	return r.controlled(ctx, st.Server, "move the data: "+st.Do.Move.Where(), func(ctx context.Context) error {
-		return st.Do.Move.Forward(ctx, func() error {
-			r.files.Lock()
-			defer r.files.Unlock()
-			err := r.write(ctx, st)
-			st.Do.Turn.Moved = err == nil
-			return err
-		})
-	})
-}
-
 // FinishMoves waits until the servers with moved data serve, and then renames the directories of their former data. If
 // a server does not serve, its former files stay, and a later run continues. A server that was not restarted, because the
 // run stopped before, still uses them.
 func (r *Roller) FinishMoves(ctx context.Context, starts []plan.Start) {
 	for _, st := range starts {
 		res := r.result(st.Server)
-		if st.Do.Move == nil || !st.Do.Move.Copied || st.Do.Turn.Failed { // another server of the machine may have failed
+		if st.Do.Move == nil || !st.Do.Move.Copied || st.Do.Update.Failed { // another server of the machine may have failed
 			continue
 		}
 		if err := r.Prober.WaitServing(ctx, st.Do.Server, r.Opts.Timeout); err != nil {
@@ -161,9 +146,9 @@ func (r *Roller) FinishMoves(ctx context.Context, starts []plan.Start) {
 
 // renewInTurn gives running servers their certificates and users. They read them without a restart. It does so for one server
 // after another, and stops at the first that fails. It comes before all restarts, which need valid certificates.
-func (r *Roller) renewInTurn(ctx context.Context, plan plan.Plan) {
+func (r *Roller) renewInTurn(ctx context.Context, stage plan.Stage) {
 	var renewed []string
-	for i, h := range plan.Hosts {
+	for i, h := range stage.Hosts {
 		for _, c := range h.Changes {
 			if !c.Alone || r.Results[i].err != nil {
 				continue
@@ -183,88 +168,20 @@ func (r *Roller) renewInTurn(ctx context.Context, plan plan.Plan) {
 	}
 }
 
-func (r *Roller) newRoll(plan plan.Plan) *roll.Roll {
-	return &roll.Roll{Ensemble: rolled{r.Execution, r.Prober}, Servers: r.Hosts.Servers, Votes: r.State.Votes(), MayInterrupt: plan.Job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout}
-}
-
-// steps returns the steps of a roll for starts of a plan.
-func (r *Roller) steps(pl plan.Plan, starts []plan.Start) []*roll.Step {
-	return lists.Map(starts, func(st plan.Start) *roll.Step {
-		c, found := st.Do, r.State.Found[st.Server]
-		return &roll.Step{
-			Server: c.Server, What: st.What(), Restart: st.Restart, Empty: st.Empty,
-			From: beforeTurn{c.Machine.Driver(c.Machine.Installed(c.Server), c.Turn.Managed), c}, To: afterTurn{starter(c), c},
-			InPlace: r.inPlace(c), Change: turnChange{r, st}, Progress: &c.Turn.Progress, Done: func(err error) { r.ended(st, err) },
-			Installed: found.Conf.File != "", Standalone: found.Standalone, Voters: found.Conf.Voters(c.Server.ID),
-			NewConfig: c.Turn.Config != nil, Demoted: c.Demoted, KeepsMembers: pl.Job.Has(spec.ProgramStep) || spec.Reconfigures(c.Server),
-		}
-	})
-}
-
-// restartAll checks that the ensemble can form again, and then restarts the servers.
-func (r *Roller) restartAll(ctx context.Context, plan plan.Plan, run *roll.Roll, restarts []*roll.Step) {
-	if plan.RestartsAny() {
-		if err := r.Hosts.Decide(ctx, func() { check.Forming(r.Inputs, plan, true) }); err != nil {
-			restarts[0].Done(err)
-			return
-		}
-	}
-	run.Restart(ctx, restarts)
-}
-
-// controlled runs one action on a server and reports its events.
-func (r *Roller) controlled(ctx context.Context, server, what string, do func(context.Context) error) error {
-	return rolled{r.Execution, r.Prober}.Do(ctx, server, what, 0, do)
-}
-
-// discardPrograms removes the uploads that a roll did not use.
-func (r *Roller) discardPrograms(ctx context.Context, plan plan.Plan) {
-	for _, st := range plan.Starts() {
-		if st.Do.Program == nil {
-			continue
-		}
-		if err := st.Do.Program.Discard(ctx); err != nil {
-			r.Events.Note(spec.PhaseStart, st.Server, "the next run removes the upload: "+err.Error())
-		}
-	}
-}
-
 func (r *Roller) result(server string) *HostResult {
 	return &r.Results[slices.Index(r.Hosts.Machines, r.Hosts.MachineOf(server))]
 }
 
 // record changes the result of a server's machine.
-func (r *Roller) record(st plan.Start, change func(*HostResult)) {
+func (r *Roller) record(server string, change func(*HostResult)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	change(r.result(st.Server))
+	change(r.result(server))
 }
 
-// ended records the error of a start, or else the start and its changes as done.
-func (r *Roller) ended(st plan.Start, err error) {
-	r.record(st, func(res *HostResult) {
-		if err != nil {
-			Fail(res, err)
-			return
-		}
-		Done(res, st.What())
-		for _, c := range st.Do.Rename.Changes() {
-			Done(res, c.What)
-		}
-	})
-}
-
-// rollPrograms restarts one server after another with its new program: first those that do not serve, then observers
-// and followers, and the leader last. It stops at the first server that does not serve again, which gets its former program
-// back, or if a machine could not be prepared. The programs of the remaining servers are not replaced.
-func (r *Roller) rollPrograms(ctx context.Context, pl plan.Plan) {
-	run := r.newRoll(pl)
-	if failures(r.Results) != nil {
-		r.Events.Note(spec.PhaseStart, "", "no program was replaced and no server was restarted, because a host could not be prepared")
-		return
+// fail records an error, unless it is nil.
+func (r *Roller) fail(server string, err error) {
+	if err != nil {
+		r.record(server, func(res *HostResult) { Fail(res, err) })
 	}
-	run.Base = lists.Filter(r.Hosts.Servers, func(v inventory.Server) bool {
-		return v.Role == inventory.Participant && r.State.Found[v.Name].Conf.File != ""
-	})
-	r.restartAll(ctx, pl, run, r.steps(pl, pl.Starts()))
 }

@@ -142,10 +142,10 @@ func (fl *Fleet) CheckEngines() {
 
 // AdmitEngines returns an error if a job cannot work with the servers that the hosts have.
 func (fl *Fleet) AdmitEngines(ctx context.Context, j spec.Intent) error {
-	if j.Migrates || !slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
+	if j.Engines == spec.AnyEngine || !slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) {
 		return nil
 	}
-	if err := fl.Decide(ctx, fl.CheckEngines); err != nil || j.WithApache {
+	if err := fl.Decide(ctx, fl.CheckEngines); err != nil || j.Engines == spec.BothEngines {
 		return err
 	}
 	return RefuseApache("this operation", fl.Servers)

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datamove"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
@@ -33,8 +34,11 @@ type Step struct {
 
 // Job is an operation: its steps, and the steps that package safety must check in addition to starts and restarts.
 type Job struct {
-	Steps []Step
-	Asks  []safety.Kind
+	Steps   []Step
+	Asks    []safety.Kind
+	Engines spec.Engines
+	Edited  *inventory.Inventory // see spec.Intent
+	Certs   certs.Wish
 	// Complete adds what belongs to no single machine, after all steps and before the rules. It may be nil.
 	Complete func(plan.Inputs, *plan.Plan)
 	spec.Mode
@@ -42,7 +46,7 @@ type Job struct {
 
 // Intent describes the job.
 func (j Job) Intent() spec.Intent {
-	return spec.Intent{Mode: j.Mode, Asks: j.Asks, Steps: lists.Map(j.Steps, func(st Step) spec.Step { return st.Name })}
+	return spec.Intent{Mode: j.Mode, Asks: j.Asks, Engines: j.Engines, Edited: j.Edited, Steps: lists.Map(j.Steps, func(st Step) spec.Step { return st.Name })}
 }
 
 // Planner collects the changes of one machine.
@@ -56,6 +60,7 @@ type Planner struct {
 	Certs   *certs.Certifier // has read the authority if the job has the step for certificates
 	Step    spec.Step
 	Out     plan.HostPlan
+	later   []plan.HostPlan           // the parts of the machine in the further stages
 	Reload  bool                      // unit files change, so systemd needs a daemon-reload
 	Units   map[string]string         // server -> unit file as it should be
 	Moves   map[string]*datamove.Move // server -> move of its data
@@ -66,49 +71,42 @@ type Planner struct {
 	Programs  map[string]*action.Replacement // path -> the program that is installed there
 }
 
-// Plan plans a job on all machines. Those that fail have no changes, and make the pass fail.
+// Plan plans a job on all machines. Those that fail have no changes, and make the pass fail. Each start gets a turn of its own,
+// unless the job completes the plan with others.
 func Plan(in plan.Inputs, j Job) plan.Plan {
 	out := plan.Plan{Job: j.Intent()}
 	certs := certs.NewCertifier(in)
-	if out.Job.Has(spec.CertificateStep) {
-		in.Fail(certs.Prepare(j.Mode))
+	if certs.Wish = j.Certs; out.Job.Has(spec.CertificateStep) {
+		in.Fail(certs.Prepare())
 	}
 	if !in.Hosts.Sure() {
 		return out
 	}
 	var errs []error
-	for _, m := range in.Hosts.Machines {
+	for i, m := range in.Hosts.Machines {
 		p := &Planner{Inputs: in, Machine: m, Mode: j.Mode, Certs: certs, Out: emptyPart(m), Units: make(map[string]string),
 			Moves: make(map[string]*datamove.Move), Renames: make(map[string]*plan.Rename), Jobs: make(map[string][]driver.Job),
 			Rewritten: make(map[string]bool), Programs: make(map[string]*action.Replacement)}
 		for _, st := range j.Steps {
 			p.Step = st.Name
 			if err := m.Try(func() { st.Plan(p) }); err != nil {
-				errs, p.Out = append(errs, err), emptyPart(m)
+				errs, p.Out, p.later = append(errs, err), emptyPart(m), nil
 				p.Out.Notes = []spec.Event{{Phase: spec.PhasePlan, Host: m.Name, Kind: spec.Failed, What: "plan", Error: err.Error()}}
 				break
 			}
 		}
-		out.Hosts = append(out.Hosts, p.Out)
+		for n, part := range append([]plan.HostPlan{p.Out}, p.later...) {
+			if n == len(out.Stages) {
+				out.Stages = append(out.Stages, plan.Stage{Hosts: lists.Map(in.Hosts.Machines, emptyPart)})
+			}
+			out.Stages[n].Hosts[i], out.Stages[n].Turns = part, append(out.Stages[n].Turns, lists.Map(part.Starts, turn.Of)...)
+		}
 	}
-	if out.Then = later(in.Hosts.Machines, out.Hosts); !in.Fail(errors.Join(errs...)) && out.Job.Has(spec.CertificateStep) {
-		out.Here, out.Notes = certs.ChangesHere(in.Opts.Edit, j.RenewAll), certs.Notes
+	if !in.Fail(errors.Join(errs...)) && out.Job.Has(spec.CertificateStep) {
+		out.Here, out.Notes = certs.ChangesHere(in.Opts.Edit), certs.Notes
 	}
 	if j.Complete != nil {
 		j.Complete(in, &out)
-	}
-	return out
-}
-
-// later combines the later stages of all machines.
-func later(machines []*gather.Machine, first []plan.HostPlan) (out []plan.Plan) {
-	for i, h := range first {
-		for stage, part := range h.Then {
-			if stage == len(out) {
-				out = append(out, plan.Plan{Hosts: lists.Map(machines, emptyPart)})
-			}
-			out[stage].Hosts[i] = part
-		}
 	}
 	return out
 }
@@ -230,10 +228,10 @@ func (p *Planner) RemoveManaged(server, path string, after ...action.Action) boo
 
 // Stage returns the part of this machine in a later stage.
 func (p *Planner) Stage(n int) *plan.HostPlan {
-	for len(p.Out.Then) < n {
-		p.Out.Then = append(p.Out.Then, emptyPart(p.Machine))
+	for len(p.later) < n {
+		p.later = append(p.later, emptyPart(p.Machine))
 	}
-	return &p.Out.Then[n-1]
+	return &p.later[n-1]
 }
 
 // Render plans a file from a template, and reports whether its content changes.

@@ -42,34 +42,55 @@ func (in Inputs) ZooCfg(v inventory.Server, stage int) []byte {
 // A Plan is an install.Plan with what the rules and the execution need. That type and its parts describe the other fields.
 type Plan struct {
 	Here       []Change
-	Hosts      []HostPlan // one for each chosen machine, and then one for each server to stop on a sick host
-	Then       []Plan     // further stages on the same machines, with only Hosts and Guard
+	Stages     []Stage // each after the first begins when all servers serve
 	Notes      []string
 	Outage     string
 	LockedOut  []live.LockedOut
-	Guard      action.Action // may refuse the first stage right before it begins; nil for none
-	ForClients []string      // the notes on who can connect and log in, which also hold if the plan is a stage of another
-	Checked    bool          // it has passed the rules; only check.Plan sets this
-	GivenUp    []string      // the notes on servers whose data are set aside
-	Records    bool          // its changes only bring the records up to date
-	Migration  *Migrants     // nil unless the engines change
-	Visits     Visits        // zero unless the job has a Maintenance
-	Job        spec.Intent   // the operation that the plan is for
+	ForClients []string    // the notes on who can connect and log in, which also hold if the plan is a part of a series
+	Checked    bool        // it has passed the rules; only package check sets this
+	GivenUp    []string    // the notes on servers whose data are set aside
+	Records    bool        // its changes only bring the records up to date
+	Preview    bool        // it shows what follows a recovery of the data, and is never carried out
+	Job        spec.Intent // the operation that the plan is for
 
 	On      Inputs        // the machines, the gate and the state with which it is applied
 	Recheck action.Action // fails if the locked hosts need more than the plan has
-	Await   action.Action // waits for what the next plan of a sequence needs; nil for nothing
-	Outside bool          // Hosts has one entry, which is no machine: the inventory's file, for example
-
-	// Sequence has the stages of an operation that changes the members, in place of Hosts and Then. Each has its own On and
-	// Job, because some work with the former inventory. Together they make one revision of the inventory in On.
-	Sequence []Plan
+	Await   action.Action // waits for what the next plan of a series needs; nil for nothing
+	Outside bool          // it has one host, which is no machine: the inventory's file, for example
 }
 
-// Outside returns a stage with one change that is not made on a host.
+// A Stage has changes, which are made on all machines at once, and then turns.
+type Stage struct {
+	Hosts []HostPlan // one for each chosen machine, and then one for each server to stop on a sick host
+	Turns []Turn
+
+	// Guard may refuse the stage right before it begins, and Ready after its changes. Close cleans up at its end. All may be nil.
+	Guard, Ready, Close action.Action
+}
+
+// A Series has the plans of an operation that changes the members. Each has its own On and Job, because some work with the former
+// inventory. Together they make one revision of the inventory in On.
+type Series struct {
+	On      Inputs
+	Plans   []Plan
+	Checked bool
+}
+
+// Outside returns a plan with one change that is not made on a host.
 func (in Inputs) Outside(where string, c Change) Plan {
-	return Plan{On: in, Outside: true, Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{c}}}}
+	return Plan{On: in, Outside: true, Stages: []Stage{{Hosts: []HostPlan{{Host: where, Servers: []string{}, Changes: []Change{c}}}}}}
 }
+
+// First returns the first stage, or an empty one.
+func (p Plan) First() *Stage {
+	if len(p.Stages) == 0 {
+		return &Stage{}
+	}
+	return &p.Stages[0]
+}
+
+// Hosts returns those of the first stage.
+func (p Plan) Hosts() []HostPlan { return p.First().Hosts }
 
 // A HostPlan lists the changes on one machine, in their order, and the servers to start after them.
 type HostPlan struct {
@@ -86,7 +107,7 @@ type HostPlan struct {
 	Older gather.Lacks // of the program to which a rollback leads
 	Stops []string     // the running servers that its changes stop
 
-	Then []HostPlan // the parts of this machine in Plan.Then
+	Resumes bool // the plan continues the work of an interrupted run there
 }
 
 // A Change is one action on a machine. It is idempotent.
@@ -101,7 +122,7 @@ type Change struct {
 	Kind    Kind
 	Target  string // the path or the name that Kind applies to
 	Apply   action.Action
-	Late    bool          // it is made in the turn of its server: see [Turn]
+	Late    bool          // it is made in the turn of its server: see [Update]
 	Alone   bool          // a late change that needs no restart: see [execute.Roller.renewInTurn]
 	Prepare action.Action // the part of a late change that is made before the first turn; may be nil
 }
@@ -122,7 +143,7 @@ const (
 	RestartsTimer // which also lets systemd read the units again
 	ReloadsUnits
 	TriesJobs   // a late change that is made after all others, and outside of the turns
-	RunsCommand // this and the next are late changes without an action: see [Visit]
+	RunsCommand // this and the next are late changes that the actions of a turn make
 	Reboots
 )
 
@@ -172,7 +193,7 @@ func (s Start) What() string {
 func (p Plan) Stops() bool {
 	return slices.ContainsFunc(p.Job.Asks, func(k safety.Kind) bool {
 		return slices.Contains([]safety.Kind{safety.Stop, safety.Restart, safety.Move, safety.Uninstall, safety.Delete}, k)
-	}) || len(p.Then) > 0 || p.RestartsAny()
+	}) || len(p.Stages) > 1 || p.RestartsAny()
 }
 
 // RestartsAny reports whether the first stage of the plan restarts a running server.
@@ -181,9 +202,7 @@ func (p Plan) RestartsAny() bool {
 }
 
 // Starts returns the starts and the restarts of the first stage.
-func (p Plan) Starts() []Start {
-	return lists.Flat(p.Hosts, func(h HostPlan) []Start { return h.Starts })
-}
+func (p Plan) Starts() []Start { return p.First().Starts() }
 
 // Empty reports whether there is nothing to do.
 func (p Plan) Empty() bool { return p.Len() == 0 }
@@ -199,8 +218,7 @@ func (p Plan) Len() int {
 
 // Parts returns the parts of the machines that have something to do, stage by stage.
 func (p Plan) Parts() []HostPlan {
-	own := lists.Filter(p.Hosts, func(h HostPlan) bool { return len(h.Changes)+len(h.Starts) > 0 })
-	return slices.Concat(own, lists.Flat(p.Then, Plan.Parts), lists.Flat(p.Sequence, Plan.Parts))
+	return lists.Filter(lists.Flat(p.Stages, func(s Stage) []HostPlan { return s.Hosts }), func(h HostPlan) bool { return len(h.Changes)+len(h.Starts) > 0 })
 }
 
 // Restarts reports whether the plan restarts a server.
@@ -211,8 +229,7 @@ func (p Plan) Restarts(server string) bool {
 // Concerns reports whether the plan changes a server or the whole machine.
 func (p HostPlan) Concerns(server string) bool {
 	return slices.ContainsFunc(p.Changes, func(c Change) bool { return c.Server == server || c.Server == "" }) ||
-		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server }) ||
-		slices.ContainsFunc(p.Then, func(later HostPlan) bool { return later.Concerns(server) })
+		slices.ContainsFunc(p.Starts, func(st Start) bool { return st.Server == server })
 }
 
 // ChangedMeanwhile returns the error for a plan that is no longer complete.

@@ -5,10 +5,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
-	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
-	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
-	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -33,13 +29,13 @@ type Launch struct {
 	Demoted []int
 
 	Program *action.Replacement // of the program before the start; nil for none
-	Turn    *Turn               // nil if the controller is not part of a Start
+	Update  *Update             // nil if the launch is not part of a Start
 }
 
-// A Turn is the part of a roll in which one installed server is changed. The files that the server reads when it starts
+// An Update has what an installed server gets in its turn. The files that the server reads when it starts
 // are written only then, so a host that reboots earlier starts its server as before. If the server fails with the new
 // files, the former ones are put back.
-type Turn struct {
+type Update struct {
 	Changes []Change // the late changes of the server, in their order
 	Config  []byte   // the new zoo.cfg; nil if it stays
 	Reload  bool     // systemd must read the units again
@@ -69,28 +65,6 @@ func (r *Rename) Changes() []Change {
 		return nil
 	}
 	return slices.Concat(r.Leave, r.Marks)
-}
-
-// Migrants are the servers of a migration.
-type Migrants struct {
-	To      inventory.Engine
-	Servers map[string]*Migrant // those on connected hosts
-
-	ChecksClients bool // a turn fails if a new server refuses a client
-}
-
-// A Migrant is one server in a migration.
-type Migrant struct {
-	State  migrate.State
-	Action migrate.Action
-	Record migrate.Record // as it will be written
-	Copies []disable.File
-	Notes  []string
-	Doubts []discover.Doubt
-
-	// The plan sets these.
-	Settings []compare.Setting
-	NoReturn error // why the way back would be refused; nil if it would not
 }
 
 // FormerVoters returns the participants except those that are started for the first time. Restarts must leave a quorum

@@ -12,9 +12,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/client"
-	"github.com/zkctl/zkctl/pkg/install/internal/host/maintain"
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -54,28 +52,31 @@ type Credentials struct {
 // Mode has what an operation permits or wants beyond the options of its session. It stays with the plan, and does not affect
 // other plans of the session.
 type Mode struct {
-	WithApache   bool                 // it also works with servers of Apache ZooKeeper; other jobs refuse them
-	MayInterrupt bool                 // restarts may interrupt the service
-	AtOnce       bool                 // the caller stops all servers that restart before it starts one
-	NewDisks     []string             // servers that are to start empty, wherever their data was
-	Repairs      bool                 // the servers keep their passwords, so those of the inventory are not needed
-	SetsAside    bool                 // servers that return after a recovery give up their data
-	Rotates      bool                 // the operation is a renewal of certificates
-	RenewAll     bool                 // create new certificates for all servers
-	Authority    authority.Step       // the step of the replacement of the certificate authority, or 0
-	Edited       *inventory.Inventory // replaces Options.Edited; may be nil
-	Migrates     bool                 // the operation changes the engines, so that the inventory may have outdated ones
-	Preview      bool                 // it shows what follows a recovery of the data, and is never carried out
-	Ahead        bool                 // it is planned before earlier stages stop a server, and again without this when it is due
-	Maintenance  *maintain.Job        // the roll works on whole machines; nil for others
+	MayInterrupt bool     // restarts may interrupt the service
+	NewDisks     []string // servers that are to start empty, wherever their data was
+	Repairs      bool     // the servers keep their passwords, so those of the inventory are not needed
+	SetsAside    bool     // servers that return after a recovery give up their data
+	Ahead        bool     // it is planned before earlier plans stop a server, and again without this when it is due
 }
 
 // An Intent is what the gate, the rules and the execution know of an operation.
 type Intent struct {
 	Mode
-	Steps []Step
-	Asks  []safety.Kind // what package safety must check in addition to starts and restarts
+	Steps   []Step
+	Asks    []safety.Kind        // what package safety must check in addition to starts and restarts
+	Engines Engines              // that it accepts on the hosts
+	Edited  *inventory.Inventory // replaces Options.Edited; may be nil
 }
+
+// Engines tells with which servers an operation works.
+type Engines int
+
+// The choices.
+const (
+	OwnEngine   Engines = iota // only zkctl's
+	BothEngines                // also Apache's, as the inventory names them
+	AnyEngine                  // it changes them, so the inventory may be outdated
+)
 
 // Leaves reports whether an operation only stops or removes servers.
 func (j Intent) Leaves() bool {

@@ -49,11 +49,14 @@ func (r *Roll) endsQuorum(st *Step) bool {
 	return !r.sameVoters(st) && !r.Votes.Quorum(st.Voters, func(id int) bool { return id != st.Server.ID && r.index(id) >= 0 })
 }
 
-// WaitQuorumWithout waits until the participants other than the given ones are a quorum and serve. If the leader still uses
-// the former member list, they must be a quorum of that one, too. It does not wait in ensembles of one or two servers, where
-// that is impossible. statuses must be from this moment.
-func (r *Roll) WaitQuorumWithout(ctx context.Context, statuses []fourletter.Status, servers ...string) error {
-	server := servers[0]
+// awaitOthers waits until the participants outside a turn are a quorum and serve. If the leader still uses the former member list,
+// they must be a quorum of that one, too. It does not wait in ensembles of one or two servers, where that is impossible.
+// statuses must be from this moment.
+func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.Status) error {
+	servers, server := t.names(), t.Servers[0].Name
+	if !r.Serves || !t.Runs || len(VoterIDs(t.Servers)) == 0 && t.Demoted == nil {
+		return nil
+	}
 	// The others cannot serve before a standalone server restarts as a member. Its zoo.cfg may have them already, if an earlier
 	// run was interrupted.
 	alone := r.statusOf(server, statuses).Role == fourletter.ModeStandalone
@@ -96,11 +99,11 @@ func (r *Roll) lackWithout(statuses []fourletter.Status, servers ...string) stri
 func (r *Roll) leaderVoters(leader string) []int {
 	var voters []int
 	restarted := leader != ""
-	for _, st := range r.pending {
-		if st.Demoted != nil {
-			voters = st.Demoted
+	for _, t := range r.pending {
+		if t.Demoted != nil {
+			voters = t.Demoted
 		}
-		restarted = restarted && st.Server.Name != leader
+		restarted = restarted && !slices.Contains(t.names(), leader)
 	}
 	if restarted {
 		return nil

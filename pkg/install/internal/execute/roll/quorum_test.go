@@ -25,10 +25,10 @@ func TestMayElectWithoutEmptyServers(t *testing.T) {
 		{[]string{"zk3", "far"}, true},
 		{[]string{"zk2", "zk3"}, false},
 	} {
-		var empty []*Step
+		var empty []*Turn
 		for _, v := range r.Servers {
 			if slices.Contains(c.empty, v.Name) {
-				empty = append(empty, &Step{Server: v, Empty: true})
+				empty = append(empty, &Turn{Servers: []inventory.Server{v}, Empty: true})
 			}
 		}
 		if got := r.mayElect(empty); got != c.want {
@@ -63,7 +63,7 @@ func TestQuorumOfBothLists(t *testing.T) {
 	} {
 		r := &Roll{Servers: servers, Base: servers[:3]}
 		for _, name := range tc.pending {
-			st := &Step{Server: inventory.Server{Name: name}}
+			st := &Turn{Servers: []inventory.Server{{Name: name}}}
 			if name == "zk4" {
 				st.Demoted = []int{1, 2, 3, 4}
 			}

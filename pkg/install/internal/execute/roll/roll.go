@@ -1,7 +1,7 @@
-// Package roll starts servers, and replaces running ones one by one while a quorum serves.
+// Package roll has the one loop that carries out turns. It starts the servers that are down, and then takes the others out of service
+// turn by turn, while a quorum serves.
 //
-// A [Step] goes from one driver to another. A restart has the same program on both sides, and a migration has two. If a
-// server fails in its turn, the roll undoes the step's [Change] and starts the server with the first driver again.
+// A restart, an upgrade, a migration and a reboot differ only in the actions of their turns. Most come from a [Step].
 package roll
 
 import (
@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 // joinPatience limits how long servers that were just started may take to join before running ones are restarted.
@@ -37,8 +38,62 @@ type Roll struct {
 	MayInterrupt bool          // restarts do not wait for a quorum of the others
 	Parallel     int           // number of servers to start at the same time; at least 1
 	Timeout      time.Duration // how long to wait for servers to serve
+	Serves       bool          // the ensemble has served since the plan was made, so the turns must keep it serving
 
-	pending []*Step // restarts that are not complete
+	pending []*Turn // those that are not complete
+}
+
+// A Turn takes servers out of service together, and brings them back.
+type Turn struct {
+	Servers []inventory.Server
+	Order   Order
+	Actions []Action
+	Undo    func(ctx context.Context, cause error) error // follows a failed action, and returns the error for the user; may be nil
+	Advice  string                                       // what the user can do after any failure; may be ""
+	Done    func(error)                                  // gets the result, unless the roll ends before the turn
+
+	Runs       bool  // one of its servers runs, and is stopped
+	Empty      bool  // its server has no data, and must copy the ensemble's before it can vote
+	Standalone bool  // the last start of its server was without an ensemble
+	Demoted    []int // the voters in the zoo.cfg of its server, if that is one of them and becomes an observer
+}
+
+// An Order tells when a turn is due.
+type Order int
+
+// The orders. Turns of an earlier one come first.
+const (
+	AtOnce   Order = iota // its server is down, and starts together with the others, because they may need each other
+	AsListed              // one at a time
+	ByRole                // one at a time: see [Roll.next]
+)
+
+// An Action is a part of a turn.
+type Action struct {
+	Kind Kind
+	Do   func(context.Context) error
+}
+
+// A Kind is what an action means for the servers of its turn.
+type Kind int
+
+// The kinds, in their order.
+const (
+	Prepare Kind = iota // they still run
+	Stop                // a restart goes on until its server runs again
+	Work                // they are down
+	Start
+	Await
+	Finish // the turn is not undone if this fails
+)
+
+// Add adds an action.
+func (t *Turn) Add(kind Kind, do func(context.Context) error) {
+	t.Actions = append(t.Actions, Action{kind, do})
+}
+
+func (t *Turn) names() []string {
+	return lists.Map(t.Servers, func(v inventory.Server) string { return v.Name })
 }
 
 // An Ensemble asks the servers, and reports the progress of a roll. Its methods may be called concurrently.
@@ -76,84 +131,89 @@ func (e *ShutOutError) Error() string {
 // Remedy returns what the user can do.
 func (e *ShutOutError) Remedy() string { return e.Do }
 
-// Start starts servers that are down, those with data first. If these can elect a leader, it waits for that before it starts the
-// empty ones. restarts are the steps that follow.
-func (r *Roll) Start(ctx context.Context, starts, restarts []*Step) {
-	full := lists.Filter(starts, func(st *Step) bool { return !st.Empty })
-	empty := lists.Filter(starts, func(st *Step) bool { return st.Empty })
-	r.startAll(ctx, full)
-	if len(empty) == 0 {
-		return
-	}
-	if len(full) > 0 && r.mayElect(empty) && !r.includesStandalone(append(full, restarts...)) {
+// Start takes the turns that are due at once, those of servers with data first. If these can elect a leader, it waits for that before it
+// starts the empty ones.
+func (r *Roll) Start(ctx context.Context, turns []*Turn) {
+	full := lists.Filter(turns, func(t *Turn) bool { return t.Order == AtOnce && !t.Empty })
+	empty := lists.Filter(turns, func(t *Turn) bool { return t.Order == AtOnce && t.Empty })
+	take := func(_ int, t *Turn) { t.end(r.take(ctx, t)) }
+	parallel.Do(full, r.Parallel, take)
+	if len(empty) > 0 && r.mayElect(empty) && !r.includesStandalone(turns) {
 		r.join(ctx, full)
 	}
-	r.startAll(ctx, empty)
+	parallel.Do(empty, r.Parallel, take)
 }
 
 // mayElect reports whether the voters can elect a leader while the empty ones are down.
-func (r *Roll) mayElect(empty []*Step) bool {
+func (r *Roll) mayElect(empty []*Turn) bool {
 	return r.Votes.Quorum(VoterIDs(r.Servers), func(id int) bool {
-		return !slices.ContainsFunc(empty, func(st *Step) bool { return st.Server.ID == id })
+		return !slices.ContainsFunc(empty, func(t *Turn) bool { return t.Servers[0].ID == id })
 	})
 }
 
 // includesStandalone reports whether one of the servers was standalone until now. Such a server leads only when all
 // voters run.
-func (r *Roll) includesStandalone(starts []*Step) bool {
-	return len(r.Servers) > 1 && slices.ContainsFunc(starts, func(st *Step) bool { return st.Standalone })
-}
-
-// startAll starts servers that are down, in parallel.
-func (r *Roll) startAll(ctx context.Context, starts []*Step) {
-	parallel.Do(starts, r.Parallel, func(_ int, st *Step) {
-		err := r.start(ctx, st)
-		if err != nil {
-			err = r.failed(ctx, st, err, false)
-		}
-		st.Done(err)
-	})
+func (r *Roll) includesStandalone(turns []*Turn) bool {
+	return len(r.Servers) > 1 && slices.ContainsFunc(turns, func(t *Turn) bool { return t.Standalone })
 }
 
 // Join gives the servers that were just started some time to join, before others restart. It also waits for voters that become
 // observers, because their hosts may just have booted.
-func (r *Roll) Join(ctx context.Context, starts, restarts []*Step) {
-	starts = slices.Concat(starts, lists.Filter(restarts, func(st *Step) bool { return st.Demoted != nil }))
-	if len(starts) > 0 && !r.includesStandalone(restarts) {
-		r.join(ctx, starts)
+func (r *Roll) Join(ctx context.Context, turns []*Turn) {
+	if !r.includesStandalone(lists.Filter(turns, (*Turn).isSingle)) {
+		r.join(ctx, lists.Filter(turns, func(t *Turn) bool { return t.Order == AtOnce || t.Demoted != nil }))
 	}
 }
+
+func (t *Turn) isSingle() bool { return t.Order != AtOnce }
 
 // join waits a limited time until servers that were just started serve. If they do not, Verify reports it later: they
 // may need the restarts that follow.
-func (r *Roll) join(ctx context.Context, starts []*Step) {
-	for _, st := range starts {
-		if slices.Contains(r.Readdressed, st.Server.Name) {
-			continue
-		}
-		if err := r.Ensemble.WaitServing(ctx, st.Server, min(joinPatience, r.Timeout)); err != nil {
+func (r *Roll) join(ctx context.Context, turns []*Turn) {
+	for _, t := range turns {
+		if v := t.Servers[0]; !slices.Contains(r.Readdressed, v.Name) && r.Ensemble.WaitServing(ctx, v, min(joinPatience, r.Timeout)) != nil {
 			return
 		}
 	}
 }
 
-// Restart restarts servers one after another: first those that do not serve, then observers, followers, the leader, and last
-// the voters that become observers. Before each restart, the other servers must have a quorum. It stops at the first error.
-func (r *Roll) Restart(ctx context.Context, restarts []*Step) {
-	restarts = slices.Clone(restarts)
-	statuses := r.Ensemble.Statuses(ctx)
-	wasUp := slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })
-	for len(restarts) > 0 {
-		r.pending = slices.Clone(restarts)
-		next := r.next(restarts, statuses)
-		st := restarts[next]
-		restarts = slices.Delete(restarts, next, next+1)
-		err := r.restart(ctx, st, wasUp, statuses)
-		if st.Done(err); err != nil || len(restarts) == 0 {
+// Take takes the other turns, one after another. If the ensemble has served, the other servers must have a quorum before each.
+// It stops at the first error.
+func (r *Roll) Take(ctx context.Context, turns []*Turn) {
+	r.pending = lists.Filter(turns, (*Turn).isSingle)
+	for statuses := r.Ensemble.Statuses(ctx); len(r.pending) > 0; {
+		r.Serves = r.Serves || slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })
+		at := r.next(statuses)
+		t := r.pending[at]
+		err := r.awaitOthers(ctx, t, statuses)
+		if err == nil {
+			err = r.take(ctx, t)
+		}
+		r.pending = slices.Delete(r.pending, at, at+1)
+		if t.end(err); err != nil || len(r.pending) == 0 {
 			return
 		}
-		statuses = r.WaitForClients(ctx, st.Server.Name, statuses)
+		statuses = r.WaitForClients(ctx, t.Servers[0].Name, statuses)
 	}
+}
+
+// take makes the actions of a turn, and undoes it if one fails.
+func (r *Roll) take(ctx context.Context, t *Turn) error {
+	for _, a := range t.Actions {
+		if err := a.Do(ctx); err != nil && t.Undo != nil && a.Kind != Finish {
+			return t.Undo(ctx, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Turn) end(err error) {
+	if err != nil && t.Advice != "" {
+		err = &problem.Problem{Err: err, Do: t.Advice}
+	}
+	t.Done(err)
 }
 
 // WaitForClients gives the clients that the restart of a server has disconnected some time to connect again, to any server.
@@ -182,17 +242,20 @@ func (r *Roll) statusOf(server string, statuses []fourletter.Status) fourletter.
 	return statuses[slices.IndexFunc(r.Servers, func(v inventory.Server) bool { return v.Name == server })]
 }
 
-// next returns the index of the server to restart next: see [Roll.Restart] for the order.
-func (r *Roll) next(restarts []*Step, statuses []fourletter.Status) int {
-	costs := lists.Map(restarts, func(st *Step) int {
-		switch status := r.statusOf(st.Server.Name, statuses); {
-		case status.State != fourletter.Serving || slices.Contains(r.Readdressed, st.Server.Name) || tlsplan.HasInvalidCertificate(status):
+// next returns the index of the pending turn that is due. By role, servers that do not serve are first, then observers, followers, the
+// leader, and last the voters that become observers.
+func (r *Roll) next(statuses []fourletter.Status) int {
+	costs := lists.Map(r.pending, func(t *Turn) int {
+		switch name, status := t.Servers[0].Name, r.statusOf(t.Servers[0].Name, statuses); {
+		case t.Order == AsListed:
+			return -1
+		case status.State != fourletter.Serving || slices.Contains(r.Readdressed, name) || tlsplan.HasInvalidCertificate(status):
 			return 0
 		case status.Role == fourletter.ModeObserver:
 			return 1
 		case status.Role == fourletter.ModeLeader:
 			return 4
-		case st.Demoted != nil: // the others may need its vote until they have restarted
+		case t.Demoted != nil: // the others may need its vote until they have restarted
 			return 5
 		}
 		return 2

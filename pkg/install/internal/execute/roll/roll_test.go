@@ -86,6 +86,22 @@ func (f fake) Write(context.Context) (bool, error) { return true, f.w.act("write
 func (f fake) Switch(context.Context) error        { return f.w.act("switch " + f.server) }
 func (f fake) Undo(context.Context) error          { return f.w.act("undo " + f.server) }
 
+// restart takes a turn for each server, and returns their errors.
+func (w *world) restart(ctx context.Context, e Ensemble) (err error) {
+	r := &Roll{Ensemble: e, Timeout: time.Minute}
+	var turns []*Turn
+	for i, name := range []string{"zk1", "zk2", "zk3"} {
+		v := inventory.Server{Name: name, ID: i + 1, Role: inventory.Participant}
+		t := r.Turn(&Step{Server: v, Restart: true, Installed: true, Voters: []int{1, 2, 3}, Progress: new(Progress),
+			From: fake{w: w, server: name, kind: "old"}, To: fake{w: w, server: name, kind: "new"}, Change: fake{w: w, server: name}}, ByRole)
+		t.Done = func(e error) { err = errors.Join(err, e) }
+		w.servers, turns = append(w.servers, v), append(turns, t)
+	}
+	r.Servers, r.Base = w.servers, w.servers
+	r.Take(ctx, turns)
+	return err
+}
+
 func TestRestart(t *testing.T) {
 	turn := func(name string) string {
 		return strings.ReplaceAll("write #, stop old #, switch #, start new #, ", "#", name)
@@ -102,20 +118,10 @@ func TestRestart(t *testing.T) {
 		for _, name := range strings.Fields(tc.down) {
 			w.down[name] = true
 		}
-		var steps []*Step
 		says := ""
-		for i, name := range []string{"zk1", "zk2", "zk3"} {
-			v := inventory.Server{Name: name, ID: i + 1, Role: inventory.Participant}
-			w.servers = append(w.servers, v)
-			steps = append(steps, &Step{Server: v, Restart: true, Voters: []int{1, 2, 3}, Progress: new(Progress),
-				From: fake{w: w, server: name, kind: "old"}, To: fake{w: w, server: name, kind: "new"}, Change: fake{w: w, server: name},
-				Done: func(err error) {
-					if err != nil {
-						says += err.Error()
-					}
-				}})
+		if err := w.restart(t.Context(), w); err != nil {
+			says = err.Error()
 		}
-		(&Roll{Ensemble: w, Servers: w.servers, Base: w.servers, Timeout: time.Minute}).Restart(t.Context(), steps)
 		if got := strings.Join(append(w.did, ""), ", "); got != tc.want || !strings.Contains(says, tc.says) || tc.says == "" && says != "" {
 			t.Errorf("%s:\n got %s%q\nwant %s%q", tc.name, got, says, tc.want, tc.says)
 		}
@@ -162,15 +168,11 @@ func TestRestartWaitsForClients(t *testing.T) {
 	} {
 		w := &world{down: make(map[string]bool)}
 		tc.world = w
-		var steps []*Step
-		for i, server := range []string{"zk1", "zk2", "zk3"} {
-			v, f := inventory.Server{Name: server, ID: i + 1, Role: inventory.Participant}, fake{w: w, server: server, kind: "it"}
-			w.servers = append(w.servers, v)
-			steps = append(steps, &Step{Server: v, Restart: true, Progress: new(Progress), From: f, To: f, Change: f, Done: func(error) {}})
+		if err := w.restart(t.Context(), &tc.crowd); err != nil {
+			t.Fatal(err)
 		}
-		(&Roll{Ensemble: &tc.crowd, Servers: w.servers, Base: w.servers, Timeout: time.Minute}).Restart(t.Context(), steps)
-		got, want := strings.Join(w.did, ", "), "start it zk2, "+strings.Repeat("poll, ", tc.polls)+"write zk3"
-		if !strings.Contains(got, want) || !strings.HasSuffix(got, "start it zk1") {
+		got, want := strings.Join(w.did, ", "), "start new zk2, "+strings.Repeat("poll, ", tc.polls)+"write zk3"
+		if !strings.Contains(got, want) || !strings.HasSuffix(got, "start new zk1") {
 			t.Errorf("%s:\n got %s\nwant %s", name, got, want)
 		}
 	}

@@ -12,28 +12,22 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-// A Step is the turn of one server.
+// A Step takes one server from one driver to another. A restart has the same program on both sides, and a migration has two.
+// If the server fails, its [Change] is undone, and it is started with the first driver again.
 type Step struct {
 	Server  inventory.Server
 	What    string // describes the step to the user
 	Restart bool   // the server runs now
-	Empty   bool   // it has no data, and must copy the ensemble's before it can vote
 
 	From, To driver.Driver // how the server runs before and after the step
 	Change   Change
-	Progress *Progress   // the roll fills it in
-	Done     func(error) // gets the result, unless the roll ends before the step
+	Progress *Progress // the roll fills it in
 
 	// InPlace restarts the server without stopping its process, and reports whether it has. It may be nil.
 	InPlace func(context.Context) (bool, error)
 
-	// These follow a restart, and may be nil. The server is put back if Check fails, but not if After does.
-	Check, After func(context.Context) error
-
 	Installed    bool  // its host has a zoo.cfg
-	Standalone   bool  // its last start was without an ensemble
 	Voters       []int // ids of the voters in that zoo.cfg
-	Demoted      []int // the same if the server is one of them and becomes an observer; nil otherwise
 	NewConfig    bool  // it gets another zoo.cfg
 	KeepsMembers bool  // the step does not give it the members of the inventory
 
@@ -73,51 +67,39 @@ func (st *Step) begin(ctx context.Context) (err error) {
 	return err
 }
 
-// start starts a server that is down. It does not wait until the server serves, because that may need the others.
-func (r *Roll) start(ctx context.Context, st *Step) error {
-	if err := st.begin(ctx); err != nil {
-		return err
+// Turn returns the turn for a step. One that is due at once does not wait until the server serves, because that may need the others.
+func (r *Roll) Turn(st *Step, order Order) *Turn {
+	v, forClients := st.Server, st.NewConfig
+	t := &Turn{Servers: []inventory.Server{v}, Order: order, Runs: st.Restart}
+	t.Undo = func(ctx context.Context, cause error) error {
+		return r.failed(ctx, st, cause, r.Serves && order != AtOnce)
 	}
-	err := r.Ensemble.Do(ctx, st.Server.Name, st.What, st.To.StartLimit(), func(ctx context.Context) error { return r.launch(ctx, st) })
-	if err != nil || !st.NewConfig && st.Installed {
-		return err
+	t.Add(Prepare, func(ctx context.Context) error {
+		// A server that shut out its clients before is not the fault of this turn, unless it gets another zoo.cfg.
+		forClients = forClients || !st.Installed || order != AtOnce && r.Ensemble.CheckClients(ctx, v) == nil
+		return st.begin(ctx)
+	})
+	if order == AtOnce {
+		t.Add(Start, func(ctx context.Context) error {
+			return r.Ensemble.Do(ctx, v.Name, st.What, st.To.StartLimit(), func(ctx context.Context) error { return r.launch(ctx, st) })
+		})
+	} else {
+		t.Add(Stop, func(ctx context.Context) error {
+			return r.Ensemble.Do(ctx, v.Name, st.What, 0, func(ctx context.Context) error { return r.replace(ctx, st) })
+		})
 	}
-	return r.admitsClients(ctx, "start", st, r.Ensemble.Status(ctx, st.Server).State)
-}
-
-// restart restarts one server and waits until it serves again. If the ensemble served before, the others must have a
-// quorum first, so that never two servers of a quorum are down.
-func (r *Roll) restart(ctx context.Context, st *Step, wasUp bool, statuses []fourletter.Status) error {
-	if wasUp && (st.Server.Role == inventory.Participant || st.Demoted != nil) {
-		if err := r.WaitQuorumWithout(ctx, statuses, st.Server.Name); err != nil {
+	t.Add(Await, func(ctx context.Context) (err error) {
+		if forClients {
+			state := r.Ensemble.Status(ctx, v).State
+			err = r.admitsClients(ctx, map[bool]string{true: "start", false: "restart"}[order == AtOnce], v, state)
+			forClients = state != fourletter.Serving // its ports may change until then
+		}
+		if err != nil || order == AtOnce || !r.Serves || slices.Contains(r.Readdressed, v.Name) || r.endsQuorum(st) {
 			return err
 		}
-	}
-	v := st.Server
-	// A server that shut out its clients before is not the fault of this restart, unless it gets another zoo.cfg.
-	forClients := st.NewConfig || r.Ensemble.CheckClients(ctx, v) == nil
-	err := st.begin(ctx)
-	if err == nil {
-		err = r.Ensemble.Do(ctx, st.Server.Name, st.What, 0, func(ctx context.Context) error { return r.replace(ctx, st) })
-	}
-	if err == nil && forClients {
-		state := r.Ensemble.Status(ctx, v).State
-		err = r.admitsClients(ctx, "restart", st, state)
-		forClients = state != fourletter.Serving // its ports may change until then
-	}
-	if err == nil && wasUp && !slices.Contains(r.Readdressed, st.Server.Name) && !r.endsQuorum(st) {
-		err = r.servesAgain(ctx, st, forClients)
-	}
-	if err == nil && st.Check != nil {
-		err = st.Check(ctx)
-	}
-	if err != nil {
-		return r.failed(ctx, st, err, wasUp)
-	}
-	if st.After != nil {
-		return st.After(ctx)
-	}
-	return nil
+		return r.ServesAgain(ctx, v, forClients)
+	})
+	return t
 }
 
 // replace restarts a server in place, or else stops and starts it. That also follows if its new program has failed in place.
@@ -139,17 +121,9 @@ func (r *Roll) replace(ctx context.Context, st *Step) error {
 	return r.launch(ctx, st)
 }
 
-// WaitServing waits until a server serves that [Roll.Start] has started.
-func (r *Roll) WaitServing(ctx context.Context, st *Step) error {
-	if r.Ensemble.Status(ctx, st.Server).State == fourletter.Serving {
-		return nil
-	}
-	return r.servesAgain(ctx, st, false)
-}
-
 // WaitCaughtUp waits until a server serves its clients, and has applied what the leader had when it began to serve.
 func (r *Roll) WaitCaughtUp(ctx context.Context, v inventory.Server) error {
-	if err := r.servesAgain(ctx, &Step{Server: v}, true); err != nil {
+	if err := r.ServesAgain(ctx, v, true); err != nil {
 		return err
 	}
 	var goal fourletter.Zxid
@@ -184,26 +158,26 @@ func (r *Roll) launch(ctx context.Context, st *Step) error {
 }
 
 // admitsClients returns an error if a server answers on its host, but clients cannot connect to it.
-func (r *Roll) admitsClients(ctx context.Context, op string, st *Step, state fourletter.State) error {
+func (r *Roll) admitsClients(ctx context.Context, op string, v inventory.Server, state fourletter.State) error {
 	if state == fourletter.Unreachable {
 		return nil // it has not opened its ports yet; Verify checks it later
 	}
-	if err := r.Ensemble.CheckClients(ctx, st.Server); err != nil {
-		return &problem.Problem{Op: op, On: st.Server.Name, Err: err}
+	if err := r.Ensemble.CheckClients(ctx, v); err != nil {
+		return &problem.Problem{Op: op, On: v.Name, Err: err}
 	}
 	return nil
 }
 
-// servesAgain waits until a restarted server serves. If forClients is true, clients must be able to connect to it.
-func (r *Roll) servesAgain(ctx context.Context, st *Step, forClients bool) error {
-	if err := r.Ensemble.WaitServing(ctx, st.Server, r.Timeout); err != nil {
-		return &problem.Problem{Op: "restart", On: st.Server.Name, Err: err,
-			Do: "see " + driver.LogPlace(st.Server) + " on that host; the remaining servers were not restarted and still run"}
+// ServesAgain waits until a restarted server serves. If forClients is true, clients must be able to connect to it.
+func (r *Roll) ServesAgain(ctx context.Context, v inventory.Server, forClients bool) error {
+	if err := r.Ensemble.WaitServing(ctx, v, r.Timeout); err != nil {
+		return &problem.Problem{Op: "restart", On: v.Name, Err: err,
+			Do: "see " + driver.LogPlace(v) + " on that host; the remaining servers were not restarted and still run"}
 	}
 	if !forClients {
 		return nil
 	}
-	return r.admitsClients(ctx, "restart", st, fourletter.Serving)
+	return r.admitsClients(ctx, "restart", v, fourletter.Serving)
 }
 
 // failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error

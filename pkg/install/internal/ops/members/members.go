@@ -70,7 +70,7 @@ func (o *Operation) sickHost(in plan.Inputs, at int) (facts []safety.Server, sto
 		for i, c := range h.Changes {
 			h.Changes[i].Apply = action.UnlessServes(in.Prober, s.Server, c.Apply)
 		}
-		stop = []Stage{{Sick: &plan.Plan{On: in, Outside: true, Hosts: []plan.HostPlan{h}}, Elects: true}}
+		stop = []Stage{{Sick: &plan.Plan{On: in, Outside: true, Stages: []plan.Stage{{Hosts: []plan.HostPlan{h}}}}, Elects: true}}
 	}
 	return facts, stop
 }

@@ -11,8 +11,11 @@ import (
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/compare"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/disable"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/discover"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
@@ -21,15 +24,31 @@ import (
 
 // A Migrator has what the plan of a migration knows beyond a session.
 type Migrator struct {
-	plan.Migrants
+	turn.Migration
+	Servers map[string]*Migrant // those on connected hosts
+
 	Back     bool // this and the next four are those of install.MigrationOptions
 	Accept   []string
 	Backup   action.Action
 	BackupTo string
 	Record   func(server string, engine inventory.Engine) error
-	all      []*plan.Migrant // Servers in inventory order
+	all      []*Migrant      // Servers in inventory order
 	outdated map[string]bool // servers whose engine in the user's file is not the new one
 	mu       sync.Mutex      // for Record
+}
+
+// A Migrant is one server in a migration.
+type Migrant struct {
+	State  migrate.State
+	Action migrate.Action
+	Record migrate.Record // as it will be written
+	Copies []disable.File
+	Notes  []string
+	Doubts []discover.Doubt
+
+	// The plan sets these.
+	Settings []compare.Setting
+	NoReturn error // why the way back would be refused; nil if it would not
 }
 
 // Read finds the state of each server.
@@ -38,12 +57,12 @@ func (mg *Migrator) Read(in plan.Inputs) {
 	if in.Fail(cmp.Or(err, in.State.Migrations.Err)) || !in.Hosts.Sure() {
 		return
 	}
-	mg.Servers, mg.all, mg.outdated = make(map[string]*plan.Migrant), nil, make(map[string]bool)
+	mg.Servers, mg.all, mg.outdated = make(map[string]*Migrant), nil, make(map[string]bool)
 	for _, v := range written {
 		mg.outdated[v.Name] = v.Engine != mg.To
 	}
 	in.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
-		one := &plan.Migrant{Record: in.State.Migrations.Records[v.Name]}
+		one := &Migrant{Record: in.State.Migrations.Records[v.Name]}
 		m.During("read the state of", v.Name, func() {
 			one.State = gather.Ask(m, "engines "+v.Name, action.Engines{Machine: m, Server: v, Record: one.Record}.State)
 		})
@@ -65,12 +84,12 @@ func (mg *Migrator) Decide(in plan.Inputs) {
 
 // States returns the states of the servers on connected hosts.
 func (mg *Migrator) States() []migrate.State {
-	return lists.Map(mg.all, func(one *plan.Migrant) migrate.State { return one.State })
+	return lists.Map(mg.all, func(one *Migrant) migrate.State { return one.State })
 }
 
 // Actions returns what is left to do for each server.
 func (mg *Migrator) Actions() []migrate.Action {
-	return lists.Map(mg.all, func(one *plan.Migrant) migrate.Action { return one.Action })
+	return lists.Map(mg.all, func(one *Migrant) migrate.Action { return one.Action })
 }
 
 // Settings returns the settings of the old servers that are replaced.
@@ -143,7 +162,7 @@ func (mg *Migrator) HandsOver(m *gather.Machine) bool {
 }
 
 // inspect makes the record of a server that is to become zkctl's, from the one on its host.
-func inspect(one *plan.Migrant, m *gather.Machine, v inventory.Server, has migrate.Record) {
+func inspect(one *Migrant, m *gather.Machine, v inventory.Server, has migrate.Record) {
 	r := has.In(migrate.Prepared)
 	if one.State.Runs {
 		m.During("read the old server of", v.Name, func() { r.Old = r.Refresh(m.RunningApache(v)) })

@@ -26,16 +26,23 @@ import (
 
 // Job returns the operation that gives the chosen servers the engine To.
 func (mg *Migrator) Job() ops.Job {
-	j := ops.Job{Steps: mg.forwardSteps(), Complete: mg.complete, Mode: spec.Mode{Migrates: true}}
+	j := ops.Job{Steps: mg.forwardSteps(), Complete: mg.complete, Engines: spec.AnyEngine}
 	if mg.Back {
 		j.Steps = mg.backSteps()
 	}
 	return j
 }
 
-// complete adds the migrants to a plan, and the backup if a running server is replaced.
+// complete gives a plan its turns, and the backup if a running server is replaced.
 func (mg *Migrator) complete(in plan.Inputs, p *plan.Plan) {
-	p.Migration = &mg.Migrants
+	var turns []plan.Turn
+	for i, h := range p.Hosts() {
+		for _, v := range in.Hosts.Machines[i].Servers {
+			one := mg.Servers[v.Name]
+			turns = append(turns, mg.Turns(v, one.Action, one.Record, h.Changes)...)
+		}
+	}
+	mg.Fill(in, p.First(), turns)
 	if mg.Backup != nil && p.RestartsAny() && len(in.State.Serving) > 0 { // an interrupted run may have left too few servers for a backup
 		p.Here = append(p.Here, plan.Change{Step: "backup", What: "back up the data to " + mg.BackupTo + ", and verify the backup", Apply: mg.Backup})
 	}
@@ -262,7 +269,7 @@ func (mg *Migrator) turn(p *ops.Planner, v inventory.Server) {
 		if start.Restart {
 			start.Why = fmt.Sprintf("%s takes the place of %s, with a copy of the data", migrate.Name(mg.To), migrate.Name(one.State.Engine))
 		}
-		start.Do = plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Turn: &plan.Turn{}}
+		start.Do = plan.Launch{Machine: p.Machine, Server: v, Systemd: p.Machine.Systemd(v), Update: &plan.Update{}}
 		start.Do.Server.Engine = inventory.EngineZkctl
 		if !mg.Back && one.Action.HandsOver() { // otherwise the host has the record for its files
 			start.Do.Rec = setup.RecordAt(p, v, 0)

@@ -46,7 +46,7 @@ func RestoreJob(in plan.Inputs, b Backup, size int64) ops.Job {
 }
 
 // RecoveryJob returns the operation that makes the data of the source those of the ensemble. after is for the new members.
-func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mode) ops.Job {
+func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, edited *inventory.Inventory) ops.Job {
 	history := &action.NewHistory{Hosts: fl, Binary: after.Opts.Binary}
 	on := func(isSource bool, do ops.ServerStep) func(*ops.Planner) {
 		return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
@@ -55,7 +55,7 @@ func RecoveryJob(fl *gather.Fleet, source string, after plan.Inputs, how spec.Mo
 			}
 		})
 	}
-	return ops.Job{Mode: how, Asks: []safety.Kind{safety.Stop}, Steps: []ops.Step{
+	return ops.Job{Edited: edited, Asks: []safety.Kind{safety.Stop}, Steps: []ops.Step{
 		{Name: spec.StepCopy, Plan: on(true, func(p *ops.Planner, v inventory.Server) {
 			p.Add(v.Name, "check that "+v.Name+" has this version of zkctl, or copy it", history.Prepare(p.Machine.Installed(v)))
 		})},

@@ -24,9 +24,9 @@ import (
 )
 
 // CertificateJob returns the operation that only changes certificates.
-func CertificateJob(how spec.Mode) ops.Job {
-	how.Rotates = true
-	return ops.Job{Steps: []ops.Step{{Name: spec.CertificateStep, Plan: ops.EachServer(Certificate)}}, Mode: how}
+func CertificateJob(wish certs.Wish) ops.Job {
+	wish.Due = true
+	return ops.Job{Steps: []ops.Step{{Name: spec.CertificateStep, Plan: ops.EachServer(Certificate)}}, Certs: wish}
 }
 
 // Certificate plans the key and the certificates of a server, whether zkctl creates them or copies the operator's.
@@ -37,7 +37,7 @@ func Certificate(p *ops.Planner, v inventory.Server) {
 	}
 	checkManaged(p, v)
 	p.Directory(v, v.ManagedTLSDir(), p.Machine.MetaFor(v, 0o700))
-	if trust(p, v); p.Mode.Authority == authority.Add {
+	if trust(p, v); p.Certs.Step == authority.Add {
 		return
 	}
 	if v.TLS.IsOwn() {
@@ -49,7 +49,7 @@ func Certificate(p *ops.Planner, v inventory.Server) {
 		return
 	}
 	cannot := p.Certs.CanSign()
-	if cannot != nil && !urgent && !p.Mode.Rotates {
+	if cannot != nil && !urgent && !p.Certs.Due {
 		p.Note(v.Name, "a new certificate is needed soon ("+why+"): run "+certs.RenewCommand+" where the key of the authority is")
 		return
 	}
@@ -83,7 +83,7 @@ func renewal(p *ops.Planner, v inventory.Server) (why string, urgent bool) {
 	if why, urgent := tlsplan.Renewal(p.Certs.Authority, v, cert, public, p.Events.Now()); why != "" {
 		return why, urgent
 	}
-	if p.Mode.RenewAll {
+	if p.Certs.All {
 		return "to replace the former one", false
 	}
 	p.Meta(v.Name, spec.StoreOf(v), p.Machine.MetaFor(v, 0o600))

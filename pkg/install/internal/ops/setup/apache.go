@@ -60,7 +60,7 @@ func BesideApache(fl *gather.Fleet, j ops.Job) ops.Job {
 	if !slices.ContainsFunc(fl.Servers, inventory.Server.IsApache) {
 		return j
 	}
-	j.WithApache = true
+	j.Engines = spec.BothEngines
 	if len(fl.ChosenOfZkctl()) == 0 {
 		j.Steps, j.Asks = slices.DeleteFunc(j.Steps, func(st ops.Step) bool { return !concernsApache(st) }), nil
 		return j

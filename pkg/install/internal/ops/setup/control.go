@@ -69,10 +69,26 @@ func StartWith(p *ops.Planner, v inventory.Server, text []byte, again bool) *pla
 // ActionJob returns the operation for an action.
 func ActionJob(a Action) ops.Job {
 	if a == StopServers {
-		return ops.Job{Mode: spec.Mode{WithApache: true}, Steps: []ops.Step{{Name: spec.StepStop, Plan: ops.EachServer(stopChosen)}}, Asks: []safety.Kind{safety.Stop}, Complete: stopSick}
+		return ops.Job{Engines: spec.BothEngines, Steps: []ops.Step{{Name: spec.StepStop, Plan: ops.EachServer(stopChosen)}}, Asks: []safety.Kind{safety.Stop}, Complete: stopSick}
 	}
-	return ops.Job{Mode: spec.Mode{WithApache: true, MayInterrupt: a == RestartAtOnce, AtOnce: a == RestartAtOnce},
-		Steps: []ops.Step{{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { StartInstalled(p, v, a != StartServers) })}}}
+	j := ops.Job{Engines: spec.BothEngines, Steps: []ops.Step{{Name: spec.StepStart, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		if start := StartInstalled(p, v, a != StartServers); a == RestartAtOnce && start != nil && start.Restart {
+			p.Out.Stops = append(p.Out.Stops, v.Name)
+		}
+	})}}}
+	if a == RestartAtOnce {
+		j.MayInterrupt, j.Complete = true, eachTurn(func(t *plan.Turn) { t.Stops = "the server is stopped" })
+	}
+	return j
+}
+
+// eachTurn completes a plan by an edit of its turns.
+func eachTurn(edit func(*plan.Turn)) func(plan.Inputs, *plan.Plan) {
+	return func(_ plan.Inputs, p *plan.Plan) {
+		for i := range p.First().Turns {
+			edit(&p.First().Turns[i])
+		}
+	}
 }
 
 // HandOverJob returns the operation with which the leader hands its role to another server. With keeps, a leader that is
@@ -126,7 +142,7 @@ func StopSick(in plan.Inputs, s gather.SickServer) plan.HostPlan {
 // stopSick adds the servers on sick hosts to the plan of zkctl stop.
 func stopSick(in plan.Inputs, p *plan.Plan) {
 	for _, s := range in.Hosts.SickServers() {
-		p.Hosts = append(p.Hosts, StopSick(in, s))
+		p.First().Hosts = append(p.Hosts(), StopSick(in, s))
 	}
 }
 
@@ -140,7 +156,7 @@ func startApache(p *ops.Planner, v inventory.Server, again bool) *plan.Start {
 		p.Refuse("start", v, fault, gather.ApacheRepair)
 	}
 	p.Machine.CheckApache(v)
-	return requested(p, plan.Launch{Machine: p.Machine, Server: v, Turn: &plan.Turn{}}, runs)
+	return requested(p, plan.Launch{Machine: p.Machine, Server: v, Update: &plan.Update{}}, runs)
 }
 
 // requested adds a start, or a restart that the user has asked for.

@@ -52,7 +52,7 @@ func Examine(in plan.Inputs) []hostfact.Fault {
 			}
 		}
 	}
-	changes := ops.Plan(in, job).Hosts
+	changes := ops.Plan(in, job).Hosts()
 	for _, all := range in.Hosts.Machines {
 		m := e.installed(all)
 		if len(m.Servers) == 0 {

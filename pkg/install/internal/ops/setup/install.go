@@ -40,7 +40,7 @@ func InstallationWithout(how spec.Mode, names ...spec.Step) ops.Job {
 // the installed servers, and leaves all stopped.
 func Preview(how spec.Mode, source string) ops.Job {
 	j := InstallationWithout(how, spec.FoundingStep, spec.StepStart, spec.LaterStep)
-	j.Preview, j.Asks = true, []safety.Kind{safety.Members}
+	j.Asks, j.Complete = []safety.Kind{safety.Members}, func(_ plan.Inputs, p *plan.Plan) { p.Preview = true }
 	j.Steps[slices.Index(j.Intent().Steps, spec.ConfigurationStep)].Plan = ops.EachServer(func(p *ops.Planner, v inventory.Server) {
 		if p.State.Found[v.Name].Conf.File == "" {
 			configuration(p, v)

@@ -11,6 +11,8 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/maintain"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
@@ -25,7 +27,8 @@ import (
 
 // MaintenanceJob returns the roll that runs an operator's command on each machine, or reboots it.
 func MaintenanceJob(job maintain.Job) ops.Job {
-	return ops.Job{Mode: spec.Mode{WithApache: true, Maintenance: &job}, Complete: planVisits, Steps: []ops.Step{{Name: spec.StepStart, Plan: planVisit}}}
+	return ops.Job{Engines: spec.BothEngines, Complete: func(in plan.Inputs, p *plan.Plan) { maintenance{in, job}.planTurns(p) },
+		Steps: []ops.Step{{Name: spec.StepStart, Plan: func(p *ops.Planner) { maintenance{p.Inputs, job}.planVisit(p) }}}}
 }
 
 // A maintenance looks at the hosts for one job.
@@ -48,7 +51,7 @@ func (mt maintenance) isFinished(m *gather.Machine) bool {
 }
 
 // visitOf returns the entries of the inventory that are the same machine as m. Containers share a boot id, but not their files.
-func (mt maintenance) visitOf(m *gather.Machine) plan.Visit {
+func (mt maintenance) visitOf(m *gather.Machine) []*gather.Machine {
 	boot := mt.state(m).Boot
 	return lists.Filter(mt.Hosts.All, func(o *gather.Machine) bool {
 		return o == m || o.Host != nil && boot != "" && mt.state(o).Boot == boot && (mt.job.Reboot || o.Facts.Hostname == m.Facts.Hostname)
@@ -79,8 +82,9 @@ func (mt maintenance) refusal(m *gather.Machine) error {
 }
 
 // planVisit plans what is left to do on a machine.
-func planVisit(p *ops.Planner) {
-	mt, m := maintenance{p.Inputs, *p.Mode.Maintenance}, p.Machine
+func (mt maintenance) planVisit(p *ops.Planner) {
+	m := p.Machine
+	p.Out.Resumes = mt.state(m).Note.Job != ""
 	finished, first := mt.isFinished(m), mt.visitOf(m)[0]
 	st := mt.state(first)
 	if !finished && p.Fail(mt.refusal(m)) {
@@ -111,43 +115,49 @@ func planVisit(p *ops.Planner) {
 	}
 }
 
-// planVisits puts the machines in their order, and adds the notes.
-func planVisits(in plan.Inputs, p *plan.Plan) {
-	mt := maintenance{in, *p.Job.Maintenance}
-	p.Visits.Finished = mt.finished()
-	p.Visits.Ends = !slices.ContainsFunc(in.Hosts.Servers, func(v inventory.Server) bool {
+// planTurns gives each machine that is left a turn, and adds the notes.
+func (mt maintenance) planTurns(p *plan.Plan) {
+	in, stage, finished := mt.Inputs, p.First(), mt.finished()
+	ends := !slices.ContainsFunc(in.Hosts.Servers, func(v inventory.Server) bool { // else the notes are needed for a host that is away
 		return in.Hosts.IsAway(v) && (len(in.Opts.Only) == 0 || slices.Contains(in.Opts.Only, v.Name))
 	})
 	var skipped []string
-	for _, m := range in.Hosts.Machines {
-		switch visit := mt.visitOf(m); {
+	var visits []turn.Visit
+	for i, m := range in.Hosts.Machines {
+		switch on := mt.visitOf(m); {
 		case mt.isFinished(m):
 			skipped = append(skipped, m.Name)
-		case visit[0] == m:
-			p.Visits.Left = append(p.Visits.Left, visit)
+		case on[0] == m:
+			visits = append(visits, turn.Visit{Job: mt.job, On: on, Changes: stage.Hosts[i].Changes})
 		}
 		if others := in.Gate.Neighbours(m); len(others) > 0 && mt.job.Reboot && !mt.isFinished(m) {
 			p.Notes = append(p.Notes, fmt.Sprintf("the reboot of %s also stops a server of ensemble %s, whose quorum is not checked", m.Name,
 				humanize.List(lists.Unique(lists.Map(others, func(o gate.Installation) string { return o.Ensemble })))))
 		}
 	}
-	slices.SortStableFunc(p.Visits.Left, func(a, b plan.Visit) int { return cmp.Compare(mt.cost(a), mt.cost(b)) })
+	slices.SortStableFunc(visits, func(a, b turn.Visit) int { return cmp.Compare(mt.cost(a), mt.cost(b)) })
+	stage.Turns = lists.Filter(stage.Turns, func(t plan.Turn) bool { return t.Order == roll.AtOnce && slices.Contains(finished, t.Servers[0]) })
+	for i, v := range visits {
+		finished = append(finished, spec.Names(v.Servers())...)
+		v.Finished, v.Ends = finished, ends && i == len(visits)-1
+		stage.Turns = append(stage.Turns, v.Turn())
+	}
 	if len(skipped) > 0 {
 		p.Notes = append(p.Notes, "an interrupted run of this command has finished "+humanize.List(skipped)+"; --start-over repeats that")
 	}
-	if order := p.Visits.Order(); len(order) > 1 {
+	if order := p.Order(); len(order) > 1 {
 		p.Notes = append(p.Notes, "one host at a time, in this order: "+strings.Join(order, ", "))
 	}
 	for i, m := range in.Hosts.Machines {
-		if len(p.Visits.Left) == 0 && p.Visits.Ends && mt.state(m).Note.Job != "" {
-			p.Hosts[i].Changes = append(p.Hosts[i].Changes, plan.Change{Step: spec.StepStart, What: "remove the notes of that run", Apply: action.Call(in.Hosts.MaintenanceOf(m).End)})
+		if len(visits) == 0 && ends && mt.state(m).Note.Job != "" {
+			stage.Hosts[i].Changes = append(stage.Hosts[i].Changes, plan.Change{Step: spec.StepStart, What: "remove the notes of that run", Apply: action.Call(in.Hosts.MaintenanceOf(m).End)})
 		}
 	}
 }
 
 // cost orders the visits: one that was interrupted, those with a server that does not serve, observers, followers, and the leader.
-func (mt maintenance) cost(visit plan.Visit) int {
-	if st := mt.state(visit[0]); st.PID != 0 || st.Note.Job != "" && st.Worked(mt.job) {
+func (mt maintenance) cost(visit turn.Visit) int {
+	if st := mt.state(visit.On[0]); st.PID != 0 || st.Note.Job != "" && st.Worked(mt.job) {
 		return 0
 	}
 	costs := lists.Map(visit.Servers(), func(v inventory.Server) int {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
@@ -116,9 +117,10 @@ func replace(p *ops.Planner, r *action.Replacement) {
 	}
 }
 
-// programJob returns the operation that replaces the programs with what find returns, and restarts their servers.
+// programJob returns the operation that replaces the programs with what find returns, and restarts their servers. Those that are
+// down also get it one at a time, so that the first one that does not serve with it ends the run.
 func programJob(find func(p *ops.Planner, dst string) *action.Replacement) ops.Job {
-	return ops.Job{Steps: []ops.Step{{Name: spec.ProgramStep, Plan: func(p *ops.Planner) {
+	return ops.Job{Complete: eachTurn(func(t *plan.Turn) { t.Order, t.KeepsMembers = roll.ByRole, true }), Steps: []ops.Step{{Name: spec.ProgramStep, Plan: func(p *ops.Planner) {
 		for _, dst := range slices.Sorted(slices.Values(p.Machine.ProgramPaths())) {
 			replace(p, find(p, dst))
 		}

@@ -44,7 +44,7 @@ func planStart(p *ops.Planner, v inventory.Server) {
 		start.Moves = c.Move.Where()
 	}
 	start.Do.Demoted, start.Do.Program = demote(p, v), postponeProgram(p, v)
-	postpone(p, v, st, c.Turn)
+	postpone(p, v, st, c.Update)
 	p.AddStart(start)
 }
 
@@ -52,7 +52,7 @@ func planStart(p *ops.Planner, v inventory.Server) {
 func launch(p *ops.Planner, v inventory.Server, st driver.Process, rec gather.Record) plan.Launch {
 	systemd := p.Machine.Systemd(v)
 	return plan.Launch{Machine: p.Machine, Server: v, Systemd: systemd, Rec: rec, Stray: st.PID != 0 && systemd && !st.Managed,
-		Turn: &plan.Turn{Managed: st.Managed || st.PID == 0 && systemd}}
+		Update: &plan.Update{Managed: st.Managed || st.PID == 0 && systemd}}
 }
 
 // runsOther reports whether a server runs another program than the planned one, although zkctl started it with that. Then
@@ -179,7 +179,7 @@ func finishMove(p *ops.Planner, c plan.Launch) {
 }
 
 // postpone makes late changes of those that a server would read at its next start, and adds them to its turn.
-func postpone(p *ops.Planner, v inventory.Server, st driver.Process, t *plan.Turn) {
+func postpone(p *ops.Planner, v inventory.Server, st driver.Process, t *plan.Update) {
 	if p.State.Found[v.Name].Conf.File == "" && st.PID == 0 { // it is new, and has nothing to go back to
 		return
 	}
@@ -225,7 +225,7 @@ func later(p *ops.Planner, v inventory.Server) {
 		change := plan.FileChange(v.Name, spec.ConfigurationStep, v.ConfigFile(), before, text, action.Write(v.ConfigFile(), text, p.ConfigMeta(v)))
 		change.Late = true
 		c := launch(p, v, driver.Process{}, RecordAt(p, v, stage))
-		c.Turn.Changes, c.Turn.Config = []plan.Change{change}, text
+		c.Update.Changes, c.Update.Config = []plan.Change{change}, text
 		logins, _ := p.State.Auth.Version(v, stage)
 		h := p.Stage(stage)
 		h.Changes = slices.Concat(h.Changes, secure.LoginChanges(p, v, logins), []plan.Change{change})

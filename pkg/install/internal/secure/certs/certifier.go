@@ -29,6 +29,7 @@ import (
 type Certifier struct {
 	plan.Inputs
 	*action.Signer
+	Wish
 	FromHost bool         // the directory of the authority is not on this machine
 	step     *plan.Change // of its replacement, on this machine; may be nil
 	Adds     bool         // that step creates an authority
@@ -37,6 +38,12 @@ type Certifier struct {
 	Own            map[string]ownStore // of the chosen servers
 
 	Notes []string // for the plan
+}
+
+// A Wish is what an operator asks for, beyond the certificates that the servers need.
+type Wish struct {
+	Due, All bool           // renew those that are due, even if that is not urgent; or all
+	Step     authority.Step // of the replacement of the authority, or 0
 }
 
 // copyAuthority is the advice if this machine lacks the authority that the servers trust.
@@ -120,7 +127,7 @@ func (cf *Certifier) NextSigner(v inventory.Server) (*action.Signer, error) {
 
 // ChangesHere returns the changes on this machine: of the authority, and of the inventory if edit is not nil.
 // renewAll replaces the certificate of zkctl before it is due.
-func (cf *Certifier) ChangesHere(edit *inventory.Edit, renewAll bool) []plan.Change {
+func (cf *Certifier) ChangesHere(edit *inventory.Edit) []plan.Change {
 	var out []plan.Change
 	if edit != nil {
 		out = append(out, plan.FileChange("", "inventory", edit.Path, edit.Before, edit.After, action.Here(edit.Write)))
@@ -147,7 +154,7 @@ func (cf *Certifier) ChangesHere(edit *inventory.Edit, renewAll bool) []plan.Cha
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		cf.Fail(&problem.Problem{Op: "read", On: filepath.Join(dir, authority.OperatorFile), Err: err, Do: "remove the file; the next run creates a new one"})
 	}
-	if cf.CanSign() == nil && (renewAll || err != nil || authority.Due(cert, cf.Events.Now())) {
+	if cf.CanSign() == nil && (cf.All || err != nil || authority.Due(cert, cf.Events.Now())) {
 		out = append(out, plan.Change{Step: spec.CertificateStep, What: "create a new key and a certificate for zkctl in " + filepath.Join(dir, authority.OperatorFile),
 			Apply: action.Here(cf.Authority.RenewOperator)})
 	}

@@ -42,7 +42,7 @@ func OwnSteps(tls inventory.TLS) string {
 }
 
 // Prepare reads the source of the certificates, and refuses a plan after which servers would not trust each other.
-func (cf *Certifier) Prepare(how spec.Mode) error {
+func (cf *Certifier) Prepare() error {
 	if !cf.Hosts.ManagedTLS() {
 		return nil
 	}
@@ -52,21 +52,21 @@ func (cf *Certifier) Prepare(how spec.Mode) error {
 	cf.openAuthority()
 	a := cf.Authority
 	switch {
-	case a == nil && how.Authority != 0:
+	case a == nil && cf.Step != 0:
 		return &problem.Problem{Op: "replace the certificate authority", Err: errors.New("there is none yet"), Do: "zkctl install"}
 	case a == nil:
 		return nil
-	case cf.FromHost && how.Authority == 0 && !slices.ContainsFunc(a.Trusted(), authority.Created):
+	case cf.FromHost && cf.Step == 0 && !slices.ContainsFunc(a.Trusted(), authority.Created):
 		return &problem.Problem{Op: "use tls.managed", Err: errors.New("the servers trust only your own authority"), Do: "begin its replacement with " + tlsplan.StepCommand(authority.Add)}
-	case cf.FromHost && how.Authority > authority.Add:
+	case cf.FromHost && cf.Step > authority.Add:
 		return &problem.Problem{Op: "replace the certificate authority", Err: fmt.Errorf("%s does not exist", a.Dir), Do: copyAuthority}
 	}
-	servers := cf.holders(how.Authority != 0)
-	if how.Authority != 0 {
-		if err := tlsplan.CheckStep(how.Authority, a, servers, cf.awayServers()); err != nil {
+	servers := cf.holders(cf.Step != 0)
+	if cf.Step != 0 {
+		if err := tlsplan.CheckStep(cf.Step, a, servers, cf.awayServers()); err != nil {
 			return err
 		}
-		cf.planStep(how.Authority)
+		cf.planStep(cf.Step)
 	}
 	if cf.FromHost || !slices.ContainsFunc(servers, func(s tlsplan.Holder) bool { return cf.drops(s.Trusted) }) {
 		return nil

@@ -13,19 +13,33 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
-// sequenceRules returns the rules for the order of the stages. They follow those that each stage must pass.
-func sequenceRules() []func(judge) error {
-	return []func(judge) error{
-		judge.stopsFirst,
-		judge.idOnce,
-	}
+// A seriesJudge applies the rules for the order of the plans in a series.
+type seriesJudge struct {
+	plan.Inputs
+	plans []plan.Plan
 }
 
-// whileRunning calls refuse for each stage and each server that runs now, and that no stage up to this one stops.
-func (j judge) whileRunning(refuse func(plan.Plan, inventory.Server) error) error {
+func seriesRules() []func(seriesJudge) error {
+	return []func(seriesJudge) error{seriesJudge.stopsFirst, seriesJudge.idOnce}
+}
+
+// Series checks each plan, and then their order. The refusal of one refuses all. in has the state before the first one.
+func Series(in plan.Inputs, s plan.Series) plan.Series {
+	s.Plans = lists.Map(s.Plans, func(p plan.Plan) plan.Plan { return Plan(p.On, p) })
+	for _, rule := range seriesRules() {
+		if in.Fail(rule(seriesJudge{in, s.Plans})) || !in.Hosts.Sure() {
+			break
+		}
+	}
+	s.Checked = in.Hosts.Sure() && !slices.ContainsFunc(s.Plans, func(p plan.Plan) bool { return !p.Checked })
+	return s
+}
+
+// whileRunning calls refuse for each plan and each server that runs now, and that no plan up to this one stops.
+func (j seriesJudge) whileRunning(refuse func(plan.Plan, inventory.Server) error) error {
 	var stopped []string
-	for _, st := range j.plan.Sequence {
-		stopped = append(stopped, lists.Flat(st.Hosts, stopsOf)...)
+	for _, st := range j.plans {
+		stopped = append(stopped, lists.Flat(st.Hosts(), stopsOf)...)
 		for i, f := range j.State.Servers {
 			if !f.Runs || slices.Contains(stopped, f.Name) {
 				continue
@@ -38,8 +52,8 @@ func (j judge) whileRunning(refuse func(plan.Plan, inventory.Server) error) erro
 	return nil
 }
 
-// stopsFirst refuses to uninstall a server that still runs. A stage that is planned ahead leaves the stop to an earlier one.
-func (j judge) stopsFirst() error {
+// stopsFirst refuses to uninstall a server that still runs. A plan that is planned ahead leaves the stop to an earlier one.
+func (j seriesJudge) stopsFirst() error {
 	return j.whileRunning(func(st plan.Plan, v inventory.Server) error {
 		if !slices.Contains(st.Job.Asks, safety.Uninstall) || !st.On.Hosts.Chosen(v) {
 			return nil
@@ -49,7 +63,7 @@ func (j judge) stopsFirst() error {
 }
 
 // idOnce refuses to start a server while its id still runs at another address.
-func (j judge) idOnce() error {
+func (j seriesJudge) idOnce() error {
 	return j.whileRunning(func(st plan.Plan, v inventory.Server) error {
 		for _, start := range st.Starts() {
 			o := st.On.Hosts.Servers[st.On.Hosts.Index(start.Server)]

@@ -1,4 +1,4 @@
-package execute
+package turn
 
 import (
 	"cmp"
@@ -22,32 +22,36 @@ import (
 // the counters, and they have no reason.
 const refusalScript = `tail -c 4000000 "$1" 2>/dev/null | grep -aE 'SASL authentication failed|connection closed.* client=.* why="(SASL|auth with scheme|TLS handshake: .*(tls:|x509:|certificate))' | tail -n 1`
 
-// checkClients adds to each turn the check that the new servers accept the clients of the old ones.
-func (e *Execution) checkClients(ctx context.Context, run *roll.Roll, turns []migrate.Turn) error {
-	alone := len(e.Hosts.Servers) == 1 && e.tryLogin(ctx, e.Hosts.Servers[0]) == nil // otherwise the comparison of the trees logs in
-	before, err := e.refusals(ctx)
-	statuses := run.Ensemble.Statuses(ctx)
-	for i, t := range turns {
-		turns[i].Compare = func(ctx context.Context) error {
-			v, err := t.Step.Server, t.Compare(ctx)
-			if err != nil {
-				return errors.Join(err, e.checkRefusals(ctx, before))
-			}
-			statuses = run.WaitForClients(ctx, v.Name, statuses)
-			end := e.Events.Begin(ctx, spec.PhaseVerify, v.Name, "check the logins of the clients")
-			if alone {
-				err = e.tryLogin(ctx, v)
-			}
-			return end("no client was refused", cmp.Or(e.checkRefusals(ctx, before), err))
-		}
+// noteClients reads what the checks of the clients compare with.
+func (mg *Migration) noteClients(ctx context.Context) (err error) {
+	if mg.ChecksClients {
+		mg.alone, mg.statuses = len(mg.Hosts.Servers) == 1 && mg.tryLogin(ctx, mg.Hosts.Servers[0]) == nil, mg.Prober.Statuses(ctx)
+		mg.refused, err = mg.refusals(ctx)
 	}
 	return err
 }
 
+// check compares the trees after the start of a new server, and checks that the new servers accept the clients of the old ones.
+func (mg *Migration) check(ctx context.Context, r *roll.Roll, v inventory.Server) error {
+	err := mg.compare(ctx, v.Name)
+	if !mg.ChecksClients {
+		return err
+	}
+	if err != nil {
+		return errors.Join(err, mg.checkRefusals(ctx))
+	}
+	mg.statuses = r.WaitForClients(ctx, v.Name, mg.statuses)
+	end := mg.Events.Begin(ctx, spec.PhaseVerify, v.Name, "check the logins of the clients")
+	if mg.alone {
+		err = mg.tryLogin(ctx, v)
+	}
+	return end("no client was refused", cmp.Or(mg.checkRefusals(ctx), err))
+}
+
 // refusals returns the last refusal of a client by each of zkctl's servers.
-func (e *Execution) refusals(ctx context.Context) (map[string]string, error) {
+func (mg *Migration) refusals(ctx context.Context) (map[string]string, error) {
 	lines := make(map[string]string)
-	for _, m := range e.Hosts.Machines {
+	for _, m := range mg.Hosts.Machines {
 		for _, v := range m.Servers {
 			line, err := m.On().Output(ctx, transport.Script("look for refused clients in the log", refusalScript, driver.LogFile(v))...)
 			if err != nil {
@@ -59,12 +63,12 @@ func (e *Execution) refusals(ctx context.Context) (map[string]string, error) {
 	return lines, nil
 }
 
-// checkRefusals fails if a server has refused a client since an earlier call of refusals. It asks all servers, because clients
+// checkRefusals fails if a server has refused a client since the first turn began. It asks all servers, because clients
 // often reach a new one only when the next old one stops.
-func (e *Execution) checkRefusals(ctx context.Context, before map[string]string) error {
-	now, err := e.refusals(ctx)
-	for _, v := range e.Hosts.Servers {
-		if line := now[v.Name]; line != "" && line != before[v.Name] {
+func (mg *Migration) checkRefusals(ctx context.Context) error {
+	now, err := mg.refusals(ctx)
+	for _, v := range mg.Hosts.Servers {
+		if line := now[v.Name]; line != "" && line != mg.refused[v.Name] {
 			return &problem.Problem{On: v.Name, Err: fmt.Errorf("%w: %s", migrate.ErrClientRefused, line),
 				Do: "correct that client or the settings; if Apache ZooKeeper refuses it too, go on with --accept " + migrate.RefusedKey}
 		}
@@ -73,17 +77,17 @@ func (e *Execution) checkRefusals(ctx context.Context, before map[string]string)
 }
 
 // session opens a session with zkctl's own login.
-func (e *Execution) session(ctx context.Context, v inventory.Server) (*client.Client, error) {
-	logins, err := e.Prober.Logins(ctx, v, e.Opts.Credentials)
+func (mg *Migration) session(ctx context.Context, v inventory.Server) (*client.Client, error) {
+	logins, err := mg.Prober.Logins(ctx, v, mg.Opts.Credentials)
 	if err != nil {
 		return nil, err
 	}
-	return e.Prober.OpenAs(ctx, v, e.Opts.Credentials, logins)
+	return mg.Prober.OpenAs(ctx, v, mg.Opts.Credentials, logins)
 }
 
 // tryLogin makes one request with zkctl's own login.
-func (e *Execution) tryLogin(ctx context.Context, v inventory.Server) error {
-	c, err := e.session(ctx, v)
+func (mg *Migration) tryLogin(ctx context.Context, v inventory.Server) error {
+	c, err := mg.session(ctx, v)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package execute
+package turn
 
 import (
 	"bytes"
@@ -27,16 +27,16 @@ const (
 // runCommand starts the operator's command unless it runs, and shows its output until it ends.
 func (v *visit) runCommand(ctx context.Context) error {
 	fail := func(err error, do string) error {
-		return &problem.Problem{Op: "run the command on", On: v.on[0].Name, Err: err, Do: do}
+		return &problem.Problem{Op: "run the command on", On: v.On[0].Name, Err: err, Do: do}
 	}
 	if v.state.PID == 0 {
-		if err := v.host.Start(context.WithoutCancel(ctx), v.job.Run); err != nil {
+		if err := v.host.Start(context.WithoutCancel(ctx), v.Job.Run); err != nil {
 			v.busy = errors.Is(err, transport.ErrConnectionLost)
 			return fail(err, "")
 		}
 	}
 	v.busy = true
-	v.Events.Note(spec.PhaseStart, v.on[0].Name, "$ "+plaintext.Of(v.job.Run))
+	v.Events.Note(spec.PhaseStart, v.On[0].Name, "$ "+plaintext.Of(v.Job.Run))
 	if err := v.follow(ctx); err != nil {
 		do := "run the same zkctl command again to continue"
 		if v.state.PID != 0 {
@@ -60,7 +60,7 @@ func (v *visit) follow(ctx context.Context) error {
 	var rest []byte
 	show := func(line []byte) {
 		if text := strings.TrimRight(string(line), " \t"); text != "" {
-			v.Events.Note(spec.PhaseStart, v.on[0].Name, "| "+plaintext.Of(strings.ReplaceAll(text, "\t", "    ")))
+			v.Events.Note(spec.PhaseStart, v.On[0].Name, "| "+plaintext.Of(strings.ReplaceAll(text, "\t", "    ")))
 		}
 	}
 	defer func() { show(rest) }()
@@ -101,7 +101,7 @@ func (v *visit) follow(ctx context.Context) error {
 
 // reboot reboots the machine, unless the command has begun that, and waits until it has another boot id.
 func (v *visit) reboot(ctx context.Context) error {
-	name, before := v.on[0].Name, v.state.Boot
+	name, before := v.On[0].Name, v.state.Boot
 	if v.busy = true; !v.state.GoesDown {
 		err := v.host.Reboot(context.WithoutCancel(ctx))
 		if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code > 0 && exit.Code < 128 { // the shutdown may end it with a signal
@@ -125,15 +125,15 @@ func (v *visit) reboot(ctx context.Context) error {
 // reconnect connects to the machine until its state is as wanted, and takes its locks again. Other machines may have been reached
 // through it.
 func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
-	for _, m := range v.on {
+	for _, m := range v.On {
 		v.Locks.Held.Suspend(m.Name)
 	}
 	var why error
 	hopeless := func() bool {
 		return errors.Is(why, transport.ErrHostKeyChanged) || errors.Is(why, transport.ErrHostKeyRevoked)
 	}
-	_ = spec.Until(ctx, v.job.RebootTimeout, redialEvery, func() bool { // why has the result
-		if why = v.redial(ctx, v.on[0]); why == nil {
+	_ = spec.Until(ctx, v.Job.RebootTimeout, redialEvery, func() bool { // why has the result
+		if why = v.redial(ctx, v.On[0]); why == nil {
 			why = v.readState(ctx, wanted)
 		}
 		return why == nil || hopeless()
@@ -144,7 +144,7 @@ func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
 	case hopeless():
 		return why
 	case why != nil:
-		return fmt.Errorf("it has not returned within %s: %s", humanize.Duration(v.job.RebootTimeout), problem.Without(v.on[0].Name, why))
+		return fmt.Errorf("it has not returned within %s: %s", humanize.Duration(v.Job.RebootTimeout), problem.Without(v.On[0].Name, why))
 	}
 	for _, m := range v.Hosts.Reached() {
 		if _, err := v.Hosts.MaintenanceOf(m).State(ctx); err != nil {
@@ -153,7 +153,7 @@ func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
 			}
 		}
 	}
-	for _, m := range v.on {
+	for _, m := range v.On {
 		if err := v.Locks.Held.Resume(ctx, m.Name); err != nil {
 			return err
 		}

@@ -1,4 +1,6 @@
-package execute
+// Package turn has the actions of the turns that operations build: a restart with other files, a visit to a machine, and the change of
+// a server's engine. Package roll makes them.
+package turn
 
 import (
 	"cmp"
@@ -11,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
@@ -23,23 +26,73 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
+// Of returns the turn of a start or a restart.
+func Of(st plan.Start) plan.Turn {
+	return plan.Turn{Servers: []string{st.Server}, Order: map[bool]roll.Order{false: roll.AtOnce, true: roll.ByRole}[st.Restart], Actions: restart}
+}
+
+// run is a [plan.Run] with the methods of this package.
+type run struct{ *plan.Run }
+
+// do makes one action on a server, and reports it.
+func (r run) do(ctx context.Context, server, what string, do func(context.Context) error) error {
+	return r.Ensemble.Do(ctx, server, what, 0, do)
+}
+
+func restart(r *plan.Run, planned plan.Turn, starts []plan.Start) *roll.Turn {
+	if len(starts) == 0 {
+		return nil
+	}
+	st := starts[0]
+	c, found := st.Do, r.State.Found[st.Server]
+	t := r.Turn(&roll.Step{
+		Server: c.Server, What: st.What(), Restart: st.Restart,
+		From: beforeTurn{c.Machine.Driver(c.Machine.Installed(c.Server), c.Update.Managed), c}, To: afterTurn{starter(c), c},
+		InPlace: run{r}.inPlace(c), Change: turnChange{run{r}, st}, Progress: &c.Update.Progress,
+		Installed: found.Conf.File != "", Voters: found.Conf.Voters(c.Server.ID),
+		NewConfig: c.Update.Config != nil, KeepsMembers: planned.KeepsMembers || spec.Reconfigures(c.Server),
+	}, planned.Order)
+	t.Empty, t.Standalone, t.Demoted = st.Empty, found.Standalone, c.Demoted
+	t.Add(roll.Finish, func(context.Context) error {
+		r.Done(st.Server, st.What())
+		for _, change := range c.Rename.Changes() {
+			r.Done(st.Server, change.What)
+		}
+		return nil
+	})
+	return t
+}
+
+// StartVoter starts a server that becomes an observer with its former zoo.cfg, and makes a restart of st. It reports whether that
+// was possible. If it was not, the server may need the new one.
+func StartVoter(ctx context.Context, r *plan.Run, st *plan.Start) bool {
+	c, what := st.Do, "start server "+st.Server+" with its vote, which the others need until they have restarted"
+	if c.Demoted == nil || c.Update.Config == nil || c.Move != nil || c.Rename != nil ||
+		(run{r}).do(ctx, st.Server, what, func(ctx context.Context) error { return startAsBefore(ctx, c) }) != nil {
+		return false
+	}
+	r.Done(st.Server, st.What())
+	st.Restart, st.Why = true, "it becomes an observer"
+	return true
+}
+
 // turnChange writes the files of a server in its turn. It implements [roll.Change].
 type turnChange struct {
-	r  *Roller
+	r  run
 	st plan.Start
 }
 
 func (ch turnChange) Empty() bool {
 	c := ch.st.Do
-	return len(c.Turn.Changes) == 0 && c.Rename == nil && (c.Program == nil || !c.Program.Late)
+	return len(c.Update.Changes) == 0 && c.Rename == nil && (c.Program == nil || !c.Program.Late)
 }
 
 // Write keeps the present files of a server and writes the new ones. If its data has to move, the files that name the new
-// directories are written after that: see [Roller.relocate].
+// directories are written after that: see [run.relocate].
 func (ch turnChange) Write(ctx context.Context) (kept bool, err error) {
-	r, st, t := ch.r, ch.st, ch.st.Do.Turn
-	r.files.Lock()
-	defer r.files.Unlock()
+	r, st, t := ch.r, ch.st, ch.st.Do.Update
+	r.Files.Lock()
+	defer r.Files.Unlock()
 	if t.Former, err = keepFiles(ctx, st.Do.Machine, st.Do.Server); err != nil {
 		return false, &problem.Problem{Op: "read the present files of", On: st.Server, Err: err}
 	}
@@ -54,7 +107,7 @@ func (ch turnChange) Switch(ctx context.Context) error {
 	if err := ch.r.relocate(ctx, ch.st); err != nil {
 		return err
 	}
-	for _, was := range c.Turn.Leaves { // the former inventory would take these files for the server, and start it on old data
+	for _, was := range c.Update.Leaves { // the former inventory would take these files for the server, and start it on old data
 		if err := errors.Join(hostfile.Remove(ctx, c.Machine.Host, was.ConfigFile()), hostfile.Remove(ctx, c.Machine.Host, spec.RecordFile(was)),
 			hostfile.Remove(ctx, c.Machine.Host, spec.UntriedFile(was))); err != nil {
 			return err
@@ -65,7 +118,7 @@ func (ch turnChange) Switch(ctx context.Context) error {
 
 func (ch turnChange) Undo(ctx context.Context) error {
 	r, st := ch.r, ch.st
-	c, t := st.Do, st.Do.Turn
+	c, t := st.Do, st.Do.Update
 	if t.Started && len(r.Hosts.Servers) > 1 && r.State.Found[st.Server].Standalone {
 		if err := r.checkStillAlone(ctx, c); err != nil {
 			return errors.Join(err, StartServer(ctx, c))
@@ -104,7 +157,7 @@ func (d beforeTurn) Stop(ctx context.Context) error {
 
 func (d beforeTurn) Start(ctx context.Context) error {
 	c := d.c
-	c.Systemd, c.Rename = c.Turn.Managed, nil
+	c.Systemd, c.Rename = c.Update.Managed, nil
 	if c.Systemd {
 		c.Machine.Unit(c.Machine.Installed(c.Server)).ResetFailed(ctx)
 	}
@@ -121,34 +174,50 @@ func (d afterTurn) Start(ctx context.Context) error { return StartServer(ctx, d.
 
 func (d afterTurn) Stop(ctx context.Context) error { return stopChanged(ctx, d.c) }
 
+// relocate moves the data of a stopped server, if its start requires it.
+func (r run) relocate(ctx context.Context, st plan.Start) error {
+	if st.Do.Move == nil {
+		return nil
+	}
+	return r.do(ctx, st.Server, "move the data: "+st.Do.Move.Where(), func(ctx context.Context) error {
+		return st.Do.Move.Forward(ctx, func() error {
+			r.Files.Lock()
+			defer r.Files.Unlock()
+			err := r.write(ctx, st)
+			st.Do.Update.Moved = err == nil
+			return err
+		})
+	})
+}
+
 // place puts the new program of a server in its place, if there is one.
-func (r *Roller) place(ctx context.Context, st plan.Start) error {
+func (r run) place(ctx context.Context, st plan.Start) error {
 	p := st.Do.Program
 	if p == nil || !p.Late {
 		return nil
 	}
 	if !p.Placed {
-		if err := r.controlled(ctx, st.Server, p.What, p.Place); err != nil {
+		if err := r.do(ctx, st.Server, p.What, p.Place); err != nil {
 			return err
 		}
-		r.record(st, func(res *HostResult) { Done(res, p.What) })
+		r.Done(st.Server, p.What)
 	}
 	p.Users++
-	st.Do.Turn.Placed = true
+	st.Do.Update.Placed = true
 	return nil
 }
 
 // write makes the late changes of a server.
-func (r *Roller) write(ctx context.Context, st plan.Start) error {
+func (r run) write(ctx context.Context, st plan.Start) error {
 	c := st.Do
 	return keepMemberFile(ctx, c.Machine, c.Server, func() error {
-		for _, change := range c.Turn.Changes {
-			if err := r.ChangeOne(ctx, c.Machine, change); err != nil {
+		for _, change := range c.Update.Changes {
+			if err := r.Make(change)(ctx, c.Machine); err != nil {
 				return err
 			}
-			r.record(st, func(res *HostResult) { Done(res, change.What) })
+			r.Done(st.Server, change.What)
 		}
-		if c.Turn.Reload {
+		if c.Update.Reload {
 			return c.Machine.Run(ctx, "systemctl", "daemon-reload")
 		}
 		return nil
@@ -156,15 +225,15 @@ func (r *Roller) write(ctx context.Context, st plan.Start) error {
 }
 
 // restoreFiles brings back the former files and the former program. A program stays if another server runs it by now.
-func (r *Roller) restoreFiles(ctx context.Context, st plan.Start) error {
-	r.files.Lock()
-	defer r.files.Unlock()
-	c, t := st.Do, st.Do.Turn
+func (r run) restoreFiles(ctx context.Context, st plan.Start) error {
+	r.Files.Lock()
+	defer r.Files.Unlock()
+	c, t := st.Do, st.Do.Update
 	if err := keepMemberFile(ctx, c.Machine, c.Server, func() error { return t.Former.Restore(ctx) }); err != nil {
 		return err
 	}
 	for _, change := range t.Changes {
-		r.record(st, func(res *HostResult) { res.undone(change.What) })
+		r.Undone(st.Server, change.What)
 	}
 	if !t.Placed {
 		return nil
@@ -175,13 +244,13 @@ func (r *Roller) restoreFiles(ctx context.Context, st plan.Start) error {
 	if err := c.Program.PutBack(ctx); err != nil {
 		return err
 	}
-	r.record(st, func(res *HostResult) { res.undone(c.Program.What) })
+	r.Undone(st.Server, c.Program.What)
 	return nil
 }
 
 // checkStillAlone returns an error if another server has copied the data of one that was standalone. The others could then
 // elect a leader, so it must not serve alone again.
-func (r *Roller) checkStillAlone(ctx context.Context, c plan.Launch) error {
+func (r run) checkStillAlone(ctx context.Context, c plan.Launch) error {
 	for _, o := range r.Hosts.Servers {
 		m := r.Hosts.ConnectedTo(o)
 		if o.Name == c.Server.Name || m == nil {
@@ -250,8 +319,8 @@ func keepMemberFile(ctx context.Context, m *gather.Machine, v inventory.Server, 
 }
 
 // inPlace returns [roll.Step].InPlace. The record follows the restart, because the former program may go on instead.
-func (r *Roller) inPlace(c plan.Launch) func(context.Context) (bool, error) {
-	if !c.Turn.InPlace {
+func (r run) inPlace(c plan.Launch) func(context.Context) (bool, error) {
+	if !c.Update.InPlace {
 		return nil
 	}
 	return func(ctx context.Context) (bool, error) {
@@ -308,7 +377,7 @@ func startAsBefore(ctx context.Context, c plan.Launch) error {
 	if was, ok := c.Machine.Renamed[c.Server.Name]; ok {
 		c.Server.Paths.LogDir = was.Paths.LogDir
 	}
-	c.Server.Paths.Binary, c.Server.Paths.LogDir = cmp.Or(c.Turn.Before.Binary, c.Server.Paths.Binary), cmp.Or(c.Turn.Before.LogDir, c.Server.Paths.LogDir)
+	c.Server.Paths.Binary, c.Server.Paths.LogDir = cmp.Or(c.Update.Before.Binary, c.Server.Paths.Binary), cmp.Or(c.Update.Before.LogDir, c.Server.Paths.LogDir)
 	return starter(c).Start(ctx)
 }
 

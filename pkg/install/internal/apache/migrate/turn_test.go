@@ -223,7 +223,8 @@ func (w *world) migrate(to inventory.Engine) (err error) {
 	if to == java {
 		begun, ended = Returning, ""
 	}
-	var turns []Turn
+	var turns []*roll.Turn
+	var handing []*modelHost
 	for _, h := range w.hosts {
 		if r.Servers = append(r.Servers, h.server); h.votes() {
 			r.Base = append(r.Base, h.server)
@@ -237,24 +238,29 @@ func (w *world) migrate(to inventory.Engine) (err error) {
 		if action == Nothing {
 			continue
 		}
-		step := &roll.Step{Server: h.server, From: modelDriver{h: h, e: Other(to)}, To: modelDriver{h: h, e: to}, Done: func(e error) { err = errors.Join(err, e) }}
-		turns = append(turns, Turn{Step: step, Switch: &Switch{Host: h, To: to, Action: action},
-			Compare: func(context.Context) error {
-				if w.differs == h.server.Name {
-					return &Difference{Servers: []string{w.differs}}
-				}
-				return w.op(func() {})
-			},
-			Tidy: func(context.Context) error { return w.op(func() { h.phase = ended }) }})
-	}
-	for _, t := range turns {
-		if h := w.hosts[t.Step.Server.ID-1]; t.Switch.Action.HandsOver() {
-			if err := w.op(func() { h.phase = begun }); err != nil {
-				return err
+		if action.HandsOver() {
+			handing = append(handing, h)
+		}
+		compare := func(context.Context) error {
+			if w.differs == h.server.Name {
+				return &Difference{Servers: []string{w.differs}}
 			}
+			return w.op(func() {})
+		}
+		for _, order := range action.Orders() {
+			step := &roll.Step{Server: h.server, From: modelDriver{h: h, e: Other(to)}, To: modelDriver{h: h, e: to}}
+			t := (&Switch{Host: h, To: to, Action: action}).Turn(r, step, order, compare, func(context.Context) error { return w.op(func() { h.phase = ended }) })
+			t.Done, turns = func(e error) { err = errors.Join(err, e) }, append(turns, t)
 		}
 	}
-	Run(w.t.Context(), r, turns)
+	for _, h := range handing {
+		if err := w.op(func() { h.phase = begun }); err != nil {
+			return err
+		}
+	}
+	if r.Start(w.t.Context(), turns); err == nil {
+		r.Take(w.t.Context(), turns)
+	}
 	return err
 }
 
@@ -340,8 +346,9 @@ func TestFailurePutsTheOldServerBack(t *testing.T) {
 
 func TestFailedReturnSaysWhatItLeaves(t *testing.T) {
 	for to, want := range map[inventory.Engine]bool{java: true, zkctl: false} {
-		var got error
-		Turn{Switch: &Switch{To: to}}.afterReturn(func(err error) { got = err })(errInjected)
+		w := from(t, to, voters(3))
+		w.failAt = 4 // the first operation of a turn
+		got := w.migrate(to)
 		if !errors.Is(got, errInjected) || strings.Contains(problem.Remedy(got), "stay prepared") != want {
 			t.Errorf("to %s: %v: %s", to, got, problem.Remedy(got))
 		}
