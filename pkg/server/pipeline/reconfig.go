@@ -69,7 +69,7 @@ func (p *Pipeline) planReconfig(prep *preparer, w *write) reconfigPlan {
 	switch {
 	case err != nil:
 		return fail(err)
-	case node.stored.Mzxid > prep.changes.applied:
+	case min(node.zxid, node.stored.Mzxid) > prep.changes.applied: // the first version of an ensemble comes from no proposal
 		return fail(fmt.Errorf("%w: transaction 0x%x", proto.ErrReconfigInProgress, node.stored.Mzxid))
 	}
 	text, err := p.cfg.Reconfigure(string(node.data), r, prep.next)

@@ -112,6 +112,13 @@ func TestReconfigRefused(t *testing.T) {
 	}
 }
 
+// The first version of an ensemble's configuration is above the last zxid until the leader has applied a transaction.
+func TestReconfigInNewEnsemble(t *testing.T) {
+	f := reconfigurable(t, nil)
+	f.p.SetMembership("second", 9<<32)
+	f.connect().must(proto.OpReconfig, reconfig("a"))
+}
+
 // TestReconfigOneAtATime sends two requests at once: the second one is refused while the
 // first one is in progress.
 func TestReconfigOneAtATime(t *testing.T) {
