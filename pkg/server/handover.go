@@ -46,7 +46,8 @@ func (s *Server) stepAside() (handedOver bool) {
 }
 
 // successors returns the servers that may lead after this one, the preferred one first; None means any. If voters were
-// removed from zoo.cfg, they may not: the other servers have the new list already, and do not follow them.
+// removed from zoo.cfg, they may not: the other servers have the new list already, and do not follow them. Nor may one with a new
+// address, which this server could not follow.
 func (s *Server) successors() []zab.Sid {
 	if s.cfg.ReconfigEnabled {
 		return []zab.Sid{zab.None}
@@ -58,12 +59,12 @@ func (s *Server) successors() []zab.Sid {
 	return remaining(s.cfg.Voters(), next.Voters(), s.cfg.MyID)
 }
 
-// remaining returns the voters other than self that stay, the greatest id first, or None if none was removed.
+// remaining returns the voters other than self that stay, the greatest id first, or None if none was removed or moved.
 func remaining(now, next []config.Server, self int64) []zab.Sid {
 	var out []zab.Sid
 	removed := false
 	for _, v := range now {
-		stays := slices.ContainsFunc(next, func(n config.Server) bool { return n.ID == v.ID })
+		stays := slices.ContainsFunc(next, func(n config.Server) bool { return n.ID == v.ID && slices.Equal(n.Addresses, v.Addresses) })
 		removed = removed || !stays
 		if stays && v.ID != self {
 			out = append(out, zab.Sid(v.ID))

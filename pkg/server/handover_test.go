@@ -23,6 +23,7 @@ func TestSuccessorsAreInTheNewList(t *testing.T) {
 		"the same": {list(1, 2, 3), list(1, 2, 3), []zab.Sid{zab.None}},
 		"grows":    {list(1, 2, 3), list(1, 2, 3, 4, 5), []zab.Sid{zab.None}},
 		"shrinks":  {list(1, 2, 3, 4, 5), list(1, 2, 5), []zab.Sid{2, 1}},
+		"moves":    {list(1, 2, 5), append(list(1, 5), config.Server{ID: 2, Addresses: []config.Address{{Host: "new"}}}), []zab.Sid{1}},
 		"alone":    {list(1, 2, 5), list(5), nil},
 	} {
 		if got := remaining(x.now, x.next, 5); !slices.Equal(got, x.want) {
