@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -254,8 +255,7 @@ func (id *Identity) wasNeverMember(v Wanted) bool {
 
 // isIn reports whether a revision has the server at its address.
 func (v Wanted) isIn(r record.Revision) bool {
-	servers, _ := r.Servers() // Undone reports the error
-	return slices.ContainsFunc(servers, func(o inventory.Server) bool { return serverid.AddressOf(o) == serverid.AddressOf(v.Server) })
+	return r.Lists(strings.ToLower(v.Address), strconv.Itoa(v.Ports.Quorum))
 }
 
 // Confirm refuses a member that the record of another host has named, unless its own host has it in the same ensemble.

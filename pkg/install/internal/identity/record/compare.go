@@ -46,25 +46,22 @@ type settings map[setting]string
 
 // settingsOf returns the settings of r, for a comparison with those of next.
 func settingsOf(r, next Revision) (settings, error) {
-	servers, err := r.Servers()
-	if err != nil {
-		return nil, err
-	}
+	all, err := r.values()
 	out, unknown := make(settings), slices.Concat(r.unknown, next.unknown)
-	for _, v := range servers {
-		v.Config = slices.Clone(v.Config)
-		for i, c := range v.Config {
-			v.Config[i].Value = cmp.Or(next.hashes[c], c.Value)
-		}
-		for key, value := range valuesOf(v) {
-			if value != "" && !slices.Contains(unknown, key) {
-				out[setting{v.Name, key}] = value
+	for host, values := range all {
+		for key, value := range values {
+			if name, ok := strings.CutPrefix(key, "config."); ok {
+				value = cmp.Or(next.hashes[inventory.Setting{Key: name, Value: value}], value)
+			}
+			if !slices.Contains(unknown, key) {
+				out[setting{host, key}] = value
 			}
 		}
 	}
-	return out, nil
+	return out, err
 }
 
+// valuesOf returns the settings of a server. TestNoKeyIsForgotten fails for a field that it lacks.
 func valuesOf(v inventory.Server) map[string]string {
 	ifSet := func(on bool) string { return map[bool]string{true: "true"}[on] }
 	values := map[string]string{
@@ -186,7 +183,10 @@ func Undone(list []Revision, next Revision) ([]Undo, error) {
 	if same, err := Same(list[len(list)-1], next); same || err != nil {
 		return nil, err
 	}
-	c := comparison{list: withoutAbandoned(list, next.Author)}
+	c := comparison{list: lists.Filter(withoutAbandoned(list, next.Author), func(r Revision) bool {
+		_, err := r.values() // a newer release may have used a key once, and an older one has written the record since
+		return err == nil
+	})}
 	if len(c.list) == 0 {
 		return nil, nil
 	}

@@ -19,6 +19,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/hostfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
@@ -107,6 +108,7 @@ func Read(ctx context.Context, h transport.Host, dir string) (found []Ensemble, 
 		case err != nil || e.ID != id:
 			damaged = append(damaged, file)
 		default:
+			e.Revisions = lists.Map(e.Revisions, Revision.loaded)
 			found = append(found, e)
 		}
 	}
@@ -123,6 +125,7 @@ func Write(ctx context.Context, h transport.Host, dir string, e Ensemble) error 
 		return nil
 	}
 	e.Note, e.Format = "Written by zkctl: an ensemble on this host. zkctl inventory pull prints its inventory.", Format
+	e.Revisions = lists.Map(e.Revisions, Revision.stored)
 	text, err := json.MarshalIndent(e, "", "  ")
 	if err != nil {
 		return err

@@ -38,6 +38,8 @@ type Revision struct {
 	Inventory string `json:"inventory"` // YAML; each secret is replaced by an environment variable
 	// Secrets has a salted hash for each of these variables, which shows whether the secret changed.
 	Secrets map[string]string `json:"secrets,omitempty"`
+	// Values has the settings that are compared, by host and key: see [Revision.values]. Earlier releases leave it out.
+	Values map[string]map[string]string `json:"values,omitempty"`
 
 	// hashes has the hashes of the secrets of a new revision. It is not stored. Earlier releases took fewer keys for
 	// secrets, so their revisions may have a value where this one has its hash.
@@ -52,7 +54,7 @@ const keep = 100
 // hashRounds makes it expensive to guess a password from its hash.
 const hashRounds = 100_000
 
-// NewRevision returns a revision with only Inventory and Secrets set. servers are those of the inventory.
+// NewRevision returns a revision with only Inventory, Secrets and Values set. servers are those of the inventory.
 func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventory.Server) (Revision, error) {
 	var root yaml.Node
 	if err := root.Encode(portable(inv, servers)); err != nil {
@@ -84,6 +86,9 @@ func NewRevision(ensembleID string, inv *inventory.Inventory, servers []inventor
 		return Revision{}, err
 	}
 	r.Inventory = text.String()
+	if values, err := r.values(); err == nil { // otherwise a comparison reports that
+		r.Values = withShared(values)
+	}
 	return r, nil
 }
 
@@ -168,7 +173,7 @@ func (r *Revision) hide(key string, node *yaml.Node, suffix, ensembleID string) 
 	}
 	name := variable(key) + suffix
 	r.Secrets[name] = hash
-	r.hashes[inventory.Setting{Key: key, Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
+	r.hashes[inventory.Setting{Key: strings.TrimPrefix(key, "zookeeper."), Value: strings.ReplaceAll(node.Value, "$${", "${")}] = r.Secrets[name]
 	*node = yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "${" + name + "}"}
 	return nil
 }
