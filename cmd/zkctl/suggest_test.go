@@ -8,7 +8,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/observe"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmd/server"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -41,7 +41,7 @@ func TestAdviceQuotesNames(t *testing.T) {
 		{server.NextCommand(oddName), "zkctl server start --config " + oddQuoted},
 		{server.NextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
 		{problem.Remedy(server.Advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
-		{health.SudoThere(&inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh 'corp\ops@zk1' sudo`},
+		{advice.Shell(inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh -t 'corp\ops@zk1' sudo`},
 		{wrapped.String(), oddQuoted},
 	} {
 		if !strings.Contains(c[0], c[1]) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -100,7 +101,7 @@ func Diagnose(f Facts) []Finding {
 		if !serves && f.keepsDown(x) {
 			x.Severity = Critical
 		}
-		x.Commands = lists.Filter(x.Commands, func(c string) bool { return c != f.Command })
+		x.Advice, x.Commands = advice.Complete(x.Advice, f.Inventory), lists.Filter(x.Commands, func(c string) bool { return c != f.Command })
 		out[i] = x
 	}
 	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })

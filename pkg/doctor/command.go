@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 )
@@ -40,11 +41,7 @@ func (s Server) on(format string, args ...any) string {
 			args[i] = shellquote.Path(text)
 		}
 	}
-	command := fmt.Sprintf(format, args...)
-	if strings.HasPrefix(s.There, "ssh ") && strings.ContainsAny(command, `|;&"$*'`) {
-		command = shellquote.Word(command) // two shells read it: this one, and that of the host
-	}
-	return strings.TrimSpace(s.There + " " + command)
+	return advice.On(s.There, fmt.Sprintf(format, args...))
 }
 
 // managed reports whether zkctl can change the server from here: an inventory names it, and zkctl installed it. If its host
@@ -157,7 +154,7 @@ func (s Server) script(name string) string { return path.Join(path.Dir(s.Host.Bi
 func (s Server) edit(file string) string {
 	command := s.on("vi %s", file)
 	if rest, ok := strings.CutPrefix(command, "ssh "); ok {
-		return "ssh -t " + rest // an editor needs a terminal
+		return "ssh -t " + strings.TrimPrefix(rest, "-t ") // an editor needs a terminal
 	}
 	return command
 }

@@ -157,7 +157,7 @@ func missingVoters(f Facts) []Finding {
 
 // unlistedServers: a server that is no member follows the leader, or still runs. Usually its host was removed while it was down.
 func unlistedServers(f Facts) (out []Finding) {
-	const advice = "move its clients to the members. Then stop it, and keep it from starting at boot: with the inventory that still has it, zkctl uninstall --only NAME"
+	const advice = "move its clients to the members. Then stop it, and keep it from starting at boot: with the inventory that still has it, zkctl uninstall --only NAME -i FILE"
 	leader := f.leader()
 	if r := leader.Status.Links; r != nil {
 		for _, g := range r.Guests {

@@ -12,7 +12,7 @@ import (
 var (
 	// changesHost matches the advised commands for a host that change something and need no terminal. Mounts are
 	// left to the step "mounts return", which knows when they are safe.
-	changesHost = regexp.MustCompile(`^ssh [^-].* ('?(mv|kill|echo)|server (rejoin|start|stop)) `)
+	changesHost = regexp.MustCompile(`^ssh (-t )?[^-].* ('?(mv|kill|echo)|server (rejoin|start|stop)) `)
 	// newAddress and placeholder match the words that an operator has to fill in.
 	newAddress  = regexp.MustCompile(`--address [A-Z_<][^ ]*`)
 	placeholder = regexp.MustCompile(` [A-Z_]{3,}\b|<[a-z]+>`)

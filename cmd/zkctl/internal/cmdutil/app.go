@@ -15,6 +15,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
@@ -37,6 +38,7 @@ type Environment struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	Build          Build
+	Inventory      string // see Invocation.Inventory; only for commands that work on hosts
 }
 
 // UsageError is a mistake in the command line.
@@ -86,7 +88,7 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 	case errors.As(err, &by):
 		return by.exit()
 	}
-	PrintError(env.Stderr, err)
+	PrintError(ctx, env.Stderr, err)
 	var usage UsageError
 	var own StatusError
 	switch {
@@ -99,10 +101,11 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 }
 
 // PrintError prints an error and the remedies for the problems in it.
-func PrintError(w io.Writer, err error) {
-	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(limit.Cut(problem.Message(err)), "\n", "\n  "))
+func PrintError(ctx context.Context, w io.Writer, err error) {
+	inventory := Invoked(ctx).Inventory
+	fmt.Fprintf(w, "zkctl: %s\n", strings.ReplaceAll(advice.Complete(limit.Cut(problem.Message(err)), inventory), "\n", "\n  "))
 	for _, do := range problem.Remedies(err) {
-		fmt.Fprintf(w, "  try: %s\n", do)
+		fmt.Fprintf(w, "  %s\n", advice.Complete("try: "+do, inventory))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -18,8 +19,9 @@ import (
 
 // Invocation describes the command line of this run. The context of every command has it.
 type Invocation struct {
-	Args   []string // without the program
-	dryRun bool
+	Args      []string // without the program
+	Inventory string   // the flags -i as they were typed, for advice; "" without any
+	dryRun    bool
 
 	// For the logins of target.Flags.Reach.
 	AcceptNew, OnePassword bool
@@ -49,6 +51,9 @@ func Invoked(ctx context.Context) *Invocation {
 // parsed adds what the flags of the command say.
 func (i *Invocation) parsed(c *cli.Context) {
 	i.dryRun, i.AcceptNew, i.OnePassword = c.Bool("dry-run"), c.Bool("accept-new-host-keys"), c.Bool("same-password")
+	if c.IsSet("inventory") {
+		i.Inventory = ShellWords(lists.Flat(c.StringSlice("inventory"), func(file string) []string { return []string{"-i", file} }))
+	}
 }
 
 // LoginsFor returns the logins to the hosts of an inventory. All sessions of a command share them.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
@@ -27,14 +28,14 @@ type Survey struct {
 func NewSurvey(chosen target.Selection) *Survey {
 	s := &Survey{Name: chosen.Ensemble, Targets: chosen.Targets, Facts: doctor.Facts{At: time.Now(), Network: chosen.Flag}}
 	for i, t := range chosen.Targets {
-		server := doctor.Server{Name: t.Name, There: doctor.ShellOn(t.Address, SudoHere())}
+		server := doctor.Server{Name: t.Name, There: doctor.ShellOn(t.Address, advice.ShellHere())}
 		if v := t.Server; v != nil {
 			s.Facts.Inventory = chosen.Flag
-			server.ID, server.Voter, server.There = v.ID, v.Role == inventory.Participant, SudoThere(v)
+			server.ID, server.Voter, server.There = v.ID, v.Role == inventory.Participant, advice.Shell(*v)
 			server.Adopted, server.HadApache = v.IsApache(), v.Apache.IsSet()
 			server.Peer = config.Address{Host: v.Address, QuorumPort: v.Ports.Quorum, ElectionPort: v.Ports.Election}
 		} else if chosen.Here != nil && i == chosen.Own {
-			server.There = SudoHere()
+			server.There = advice.ShellHere()
 		}
 		s.Facts.Servers = append(s.Facts.Servers, server)
 	}

@@ -3,15 +3,11 @@ package health
 import (
 	"fmt"
 	"io"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
-	"github.com/zkctl/zkctl/internal/shellquote"
-	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -54,35 +50,4 @@ func ReportFinding(f doctor.Finding) FindingReport {
 		r.Since = new(f.Since.UTC())
 	}
 	return r
-}
-
-// SudoThere returns how a shell command is run as root on the host of a server.
-func SudoThere(s *inventory.Server) string {
-	sudo := s.SSH.User != "root" && (s.SSH.Sudo == nil || *s.SSH.Sudo)
-	if s.Connection == inventory.ConnectLocal {
-		if s.SSH.Sudo != nil && *s.SSH.Sudo {
-			return SudoHere()
-		}
-		return ""
-	}
-	words := "ssh "
-	if s.SSH.Port != 0 && s.SSH.Port != 22 {
-		words += "-p " + strconv.Itoa(s.SSH.Port) + " "
-	}
-	login := s.SSH.Address
-	if s.SSH.User != "" {
-		login = s.SSH.User + "@" + login
-	}
-	words += shellquote.Operand(login)
-	if sudo {
-		words += " sudo"
-	}
-	return words
-}
-
-func SudoHere() string {
-	if os.Geteuid() == 0 {
-		return ""
-	}
-	return "sudo"
 }

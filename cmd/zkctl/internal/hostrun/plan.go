@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/humanize"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -46,7 +47,7 @@ func printStages(out io.Writer, s ui.Screen, plan install.Plan, write func(io.Wr
 // PrintNotes prints the risks of a plan.
 func PrintNotes(out io.Writer, s ui.Screen, notes []string) error {
 	for _, n := range notes {
-		if _, err := fmt.Fprintln(out, s.Paint(ui.ToneWarn, "note: "+n)); err != nil {
+		if _, err := fmt.Fprintln(out, s.Paint(ui.ToneWarn, "note: "+advice.Complete(n, s.Inventory))); err != nil {
 			return err
 		}
 	}

@@ -42,6 +42,8 @@ func (o *Options) Run(ctx context.Context, report interface{ common() *Report },
 	if invoked := cmdutil.Invoked(ctx); invoked.ChangesHosts(o.Command) {
 		defer invoked.InterruptOnHangup()()
 	}
+	o.Env.Inventory = target.InventoryArgs(o.Inventories.Value()) // also hosts.yaml, if the command has taken it by itself
+	cmdutil.Invoked(ctx).Inventory = o.Env.Inventory
 	s, err := o.open(ctx)
 	if err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/tty"
@@ -37,11 +38,12 @@ type Console struct {
 	screen Screen
 	stop   func() // ends the goroutine that shows slow steps
 
-	summary summary
+	summary   summary
+	inventory string // for advice
 }
 
 func NewConsole(env cmdutil.Environment, o Output) *Console {
-	c := &Console{out: env.Stderr, in: env.Stdin, json: o == OutputJSON, screen: Screen{}}
+	c := &Console{out: env.Stderr, in: env.Stdin, json: o == OutputJSON, screen: Screen{}, inventory: env.Inventory}
 	f, ok := tty.Direct(env.Stderr).(*os.File)
 	if !c.json && ok && term.IsTerminal(int(f.Fd())) && env.Getenv("TERM") != "dumb" {
 		c.screen = Screen{Live: true, Color: env.Getenv("NO_COLOR") == "", Width: 80}
@@ -103,17 +105,26 @@ func (c *Console) Report(e install.Event) {
 	switch {
 	case c.quiet:
 	case c.json:
-		if text, err := json.Marshal(e); err == nil {
+		if text, err := json.Marshal(c.advised(e)); err == nil {
 			fmt.Fprintf(c.out, "%s\n", text)
 		}
 	case c.live != nil:
-		e = c.summary.withoutReason(e)
+		e = c.advised(c.summary.withoutReason(e))
 		if c.live.report(e); c.summary.verbose && c.hasLine(e) && e.Kind != install.Note {
 			c.live.note(e)
 		}
 	default:
-		c.plain(c.summary.withoutReason(e))
+		c.plain(c.advised(c.summary.withoutReason(e)))
 	}
+}
+
+// advised completes the commands that an event suggests. An operator's command and its output stay as they are.
+func (c *Console) advised(e install.Event) install.Event {
+	if e.Kind == install.Note && !strings.HasPrefix(e.What, "| ") && !strings.HasPrefix(e.What, "$ ") {
+		e.What = advice.Complete(e.What, c.inventory)
+	}
+	e.Error = advice.Complete(e.Error, c.inventory)
+	return e
 }
 
 // hasLine reports whether an event is worth a line. That is so for the result of each step, but not for the start of most.
@@ -190,7 +201,7 @@ func (c *Console) Say(format string, args ...any) {
 		return
 	}
 	c.settle()
-	fmt.Fprintf(c.out, format, args...)
+	fmt.Fprint(c.out, advice.Complete(fmt.Sprintf(format, args...), c.inventory))
 }
 
 // liveLines shows one line per host and redraws them with each event, and every second while a step runs.

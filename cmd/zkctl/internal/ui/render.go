@@ -108,14 +108,15 @@ type Screen struct {
 	Color bool // use escape sequences for colors
 	Live  bool // a terminal that can be redrawn
 
-	Terminal bool // any terminal, also a dumb one
+	Terminal  bool   // any terminal, also a dumb one
+	Inventory string // for advice: see cmdutil.Environment
 }
 
 // ScreenOf describes standard output. COLUMNS also sets the width in a pipe, because
 // watch(1) sets it.
 func ScreenOf(e cmdutil.Environment) Screen {
 	width, _ := strconv.Atoi(e.Getenv("COLUMNS"))
-	s := Screen{Width: max(width, 0)}
+	s := Screen{Width: max(width, 0), Inventory: e.Inventory}
 	f, ok := tty.Direct(e.Stdout).(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		return s

@@ -148,7 +148,7 @@ func (o *configRenderOptions) follow(ctx context.Context, c *client.Client, sour
 				notifySystemd(o.env, "READY=1")
 			}
 		} else {
-			cmdutil.PrintError(o.env.Stderr, err)
+			cmdutil.PrintError(ctx, o.env.Stderr, err)
 			again = time.After(pause)
 			pause = min(2*pause, maxReload)
 		}

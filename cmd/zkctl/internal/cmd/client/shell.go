@@ -62,7 +62,7 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *target.ClientFlag
 		In: env.Stdin, Out: env.Stdout, Err: env.Stderr, Terminal: tty.Is(env.Stdout), History: shellHistory(env), KeepGoing: keepGoing,
 		CheckACL: f.ACLChecker(env),
 		Report: func(err error) {
-			cmdutil.PrintError(env.Stderr, target.ClientStatus(ctx, target.WithPermissionRemedy(ctx, err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))
+			cmdutil.PrintError(ctx, env.Stderr, target.ClientStatus(ctx, target.WithPermissionRemedy(ctx, err, "addauth SCHEME CREDENTIALS adds an identity; getAcl PATH shows who may do what")))
 		},
 		Open: func(ctx context.Context, servers string, onState func(client.State)) (*client.Client, error) {
 			return f.Another(ctx, env, servers, onState)

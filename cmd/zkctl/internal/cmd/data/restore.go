@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/backup"
@@ -168,7 +169,7 @@ func (o *restoreOptions) left(s *hostrun.Session, plan install.Plan) string {
 		return ""
 	}
 	return "\nnot restored: " + strings.Join(names, ", ") + ". A server that keeps its old data is not let in. For each of these, later:\n" +
-		"  zkctl stop --only NAME, then zkctl server rejoin --yes on that host, then zkctl start --only NAME"
+		advice.Complete("  run zkctl stop --only NAME, then zkctl server rejoin --yes on that host, then zkctl start --only NAME", o.Env.Inventory)
 }
 
 // consent asks for permission. If the ensemble has data, the user must type its name.

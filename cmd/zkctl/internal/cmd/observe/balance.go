@@ -205,7 +205,7 @@ func (o *clientsOptions) runBalance(ctx context.Context) (err error) {
 		return err
 	}
 	if len(faults) > 0 && report.Needed > 0 {
-		cmdutil.PrintError(o.env.Stderr, errors.Join(faults...))
+		cmdutil.PrintError(ctx, o.env.Stderr, errors.Join(faults...))
 	}
 	if len(first) > 0 && !o.balance.dryRun {
 		err = b.carryOut(ctx, show, names, report)

@@ -150,7 +150,7 @@ func (o *clientsOptions) run(ctx context.Context) error {
 		missing = nil // one server is enough
 		defer o.noteHidden(busy.Hidden, "write", "writes")
 	}
-	return o.finish(missing, func(to ui.Screen) error {
+	return o.finish(ctx, missing, func(to ui.Screen) error {
 		return o.output.Print(o.env.Stdout, report, func(w io.Writer) error { return show(w, to) })
 	})
 }

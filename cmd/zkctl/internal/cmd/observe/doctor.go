@@ -321,14 +321,23 @@ func writeFindings(w io.Writer, to ui.Screen, r DoctorReport, none string) error
 	return err
 }
 
-// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns.
+// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns. The beginning of a command stays in
+// one line with its inventory, and with the word before it.
 func WriteParagraph(w io.Writer, label, text string) {
 	if text == "" {
 		return
 	}
 	const width = 78
 	line := label
-	for i, word := range shellquote.Fields(text) {
+	var words []string
+	for _, word := range shellquote.Fields(text) {
+		if n := len(words) - 1; n >= 0 && (word == "zkctl" || word == "-i" || strings.HasSuffix(words[n], " -i") || strings.HasSuffix(words[n], " zkctl")) {
+			words[n] += " " + word
+		} else {
+			words = append(words, word)
+		}
+	}
+	for i, word := range words {
 		if i > 0 && len(line)+1+len(word) > width {
 			fmt.Fprintf(w, "  %s\n", line)
 			line = "  " + word

@@ -153,7 +153,7 @@ func (o *eventsOptions) run(c *cli.Context) error {
 	for _, note := range r.clockNotes() {
 		fmt.Fprintf(o.Env.Stderr, "zkctl: note: %s\n", note)
 	}
-	return partly(o.Env.Stderr, failed)
+	return partly(c.Context, o.Env.Stderr, failed)
 }
 
 // read returns the timeline of all servers, and an error or nil for each.

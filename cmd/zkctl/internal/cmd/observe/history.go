@@ -80,7 +80,7 @@ func (o *historyOptions) run(ctx context.Context) error {
 	if err := o.Output.Print(o.Env.Stdout, entries, func(w io.Writer) error { return writeHistory(w, ui.ScreenOf(o.Env), entries) }); err != nil {
 		return err
 	}
-	return partly(o.Env.Stderr, failed)
+	return partly(ctx, o.Env.Stderr, failed)
 }
 
 // chosenServers returns the servers that --only names, or all.

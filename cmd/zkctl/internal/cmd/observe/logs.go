@@ -138,7 +138,7 @@ func (o *logsOptions) run(c *cli.Context) error {
 		r.keep(c.Context, o.Env.Stderr, errs)
 		return o.goOn(c.Context, r, tails)
 	}
-	return partly(o.Env.Stderr, failed)
+	return partly(c.Context, o.Env.Stderr, failed)
 }
 
 // read returns the messages of all servers, and an error or nil for each.

@@ -110,7 +110,7 @@ func (o *pingOptions) run(ctx context.Context) error {
 	if err := o.output.Print(o.env.Stdout, reports, func(w io.Writer) error { return writePings(w, ui.ScreenOf(o.env), reports) }); err != nil {
 		return err
 	}
-	return partly(o.env.Stderr, failed)
+	return partly(ctx, o.env.Stderr, failed)
 }
 
 // explainPing adds what to do. If the server does not serve, its answer to srvr says why.

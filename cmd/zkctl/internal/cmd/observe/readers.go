@@ -192,7 +192,7 @@ func (r *readers) keep(ctx context.Context, w io.Writer, errs []error) {
 				if errors.Is(err, transport.ErrConnectionLost) {
 					err = errors.New(text) // without the advice to run the command again
 				}
-				cmdutil.PrintError(w, err)
+				cmdutil.PrintError(ctx, w, err)
 			} else if text == "" && r.said[i] != "" {
 				fmt.Fprintf(w, "zkctl: %s can be read again\n", r.servers[i].Name)
 			}

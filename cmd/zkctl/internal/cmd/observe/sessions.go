@@ -121,7 +121,7 @@ func (o *sessionsOptions) run(ctx context.Context) error {
 	for _, s := range rows {
 		report.Sessions = append(report.Sessions, reportSession(s, complete))
 	}
-	return o.finish(missing, func(to ui.Screen) error {
+	return o.finish(ctx, missing, func(to ui.Screen) error {
 		return o.output.Print(o.env.Stdout, report, func(w io.Writer) error {
 			switch {
 			case len(list) == 0 && !complete && (o.path == "" || o.from != ""): // every server knows all ephemerals

@@ -117,7 +117,7 @@ func (e adminHint) Remedy() string {
 }
 
 // finish calls print, unless no server answered, and reports the servers that did not.
-func (o *usageOptions) finish(missing []clients.Missing, print func(ui.Screen) error) error {
+func (o *usageOptions) finish(ctx context.Context, missing []clients.Missing, print func(ui.Screen) error) error {
 	failed := o.explain(missing)
 	if len(missing) == len(o.asked) {
 		return failed
@@ -129,7 +129,7 @@ func (o *usageOptions) finish(missing []clients.Missing, print func(ui.Screen) e
 	if err := print(to); err != nil {
 		return err
 	}
-	return partly(o.env.Stderr, failed)
+	return partly(ctx, o.env.Stderr, failed)
 }
 
 func missingReports(missing []clients.Missing) []missingReport {
@@ -199,10 +199,10 @@ func shortPath(to ui.Screen, rest int, path string) string {
 func most[N cmp.Ordered](a, b N) int { return cmp.Compare(b, a) }
 
 // partly ends a command that has printed what it could read. failed are the errors of the other servers, or nil.
-func partly(stderr io.Writer, failed error) error {
+func partly(ctx context.Context, stderr io.Writer, failed error) error {
 	if failed == nil {
 		return nil
 	}
-	cmdutil.PrintError(stderr, failed)
+	cmdutil.PrintError(ctx, stderr, failed)
 	return cmdutil.ExitError(cmdutil.ExitDegraded)
 }

@@ -109,7 +109,7 @@ func (o *watchesOptions) run(ctx context.Context, znode string) error {
 			report.Watches = append(report.Watches, watchReport{Path: x.Path, Session: sessionOf(x), Server: x.Server, Address: x.Address, Kind: x.Kind})
 		}
 	}
-	return o.finish(missing, func(to ui.Screen) error {
+	return o.finish(ctx, missing, func(to ui.Screen) error {
 		err := o.output.Print(o.env.Stdout, report, func(w io.Writer) error {
 			switch {
 			case len(all.Rows) == 0 && report.Hidden > 0:

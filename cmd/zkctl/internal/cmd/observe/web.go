@@ -91,7 +91,7 @@ func (o *webOptions) run(c *cli.Context) error {
 	}
 	for _, err := range errs {
 		if err != nil {
-			cmdutil.PrintError(o.Env.Stderr, err)
+			cmdutil.PrintError(c.Context, o.Env.Stderr, err)
 		}
 	}
 	ln, err := o.listen(c.Context)

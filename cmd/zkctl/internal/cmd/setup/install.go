@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/lists"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -151,7 +152,7 @@ func printFindings(out io.Writer, s ui.Screen, findings []install.Finding) error
 		}
 		fmt.Fprintln(out, s.Paint(ui.ToneWarn, fmt.Sprintf("%s  %s: %s: %s", f.Outcome, f.Host, f.Check, f.Detail)))
 		if f.Remedy != "" {
-			fmt.Fprintf(out, "      try: %s\n", f.Remedy)
+			fmt.Fprintln(out, advice.Complete("      try: "+f.Remedy, s.Inventory))
 		}
 	}
 	_, err := fmt.Fprintf(out, "%d of %d checks passed\n", passed, len(findings))

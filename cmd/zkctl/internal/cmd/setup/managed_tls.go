@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -173,7 +174,7 @@ func tlsRotate(env cmdutil.Environment) *cli.Command {
 					return fmt.Errorf("nothing was changed:\n%w", err)
 				}
 				if err = rotate(ctx, o, s, report); err == nil && report.Next != "" && !o.DryRun && o.Output == ui.OutputTable {
-					_, err = fmt.Fprintln(env.Stdout, "next: "+report.Next)
+					_, err = fmt.Fprintln(env.Stdout, advice.Complete("next: "+report.Next, o.Env.Inventory))
 				}
 				return err
 			})
@@ -267,7 +268,7 @@ func writeTLS(w io.Writer, s ui.Screen, status install.TLSStatus) error {
 		fmt.Fprintln(w, "\nzkctl does not manage the certificates; zkctl tls enable switches that on")
 	}
 	for _, warning := range status.Warnings {
-		fmt.Fprintln(w, s.Paint(ui.ToneWarn, "warning: "+warning))
+		fmt.Fprintln(w, s.Paint(ui.ToneWarn, "warning: "+advice.Complete(warning, s.Inventory)))
 	}
 	return nil
 }

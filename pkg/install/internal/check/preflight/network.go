@@ -205,7 +205,7 @@ func (i *inspector) ids(v inventory.Server) {
 	c := i.State.Claims[at]
 	host, _, invalid := net.SplitHostPort(c.Address)
 	if port := strconv.Itoa(cmp.Or(c.Election, v.Ports.Election)); !i.Fail(invalid) && i.m.OpenPorts(host, port)[host+" "+port] {
-		i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS, which stops that server, or zkctl uninstall --only NAME; or give this server an id that was never used",
+		i.find(v.Name, Fail, "with the former inventory, run zkctl replace NAME --address ADDRESS -i FILE, which stops that server, or zkctl uninstall --only NAME -i FILE; or give this server an id that was never used",
 			"id %d belongs to the server at %s, which still runs (%s)", v.ID, c.Address, c.Source)
 	} else if keeps {
 		i.pass(v.Name, "%d", v.ID)
