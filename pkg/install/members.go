@@ -62,6 +62,9 @@ func (s *Session) planChange(ctx context.Context, after *inventory.Inventory, cr
 	}
 	if err == nil {
 		c.Notes, err = op.Notes, c.changeTo(ctx, s, op.Inventory, op.Only, op.Renamed)
+		if err != nil && c.after != nil { // a wrong id is then the fault of the machine, and not of the inventory
+			err = cmp.Or(op.Occupied(c.after.inputs()), err)
+		}
 	}
 	if err != nil {
 		return c, err

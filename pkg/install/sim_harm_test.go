@@ -120,6 +120,7 @@ func (r simReview) lostQuorum() []simHarm {
 		return nil
 	}
 	voters := r.machines[at].voters
+	former := voters // the list of the leader while the others restart
 	if r.command[0] == "remove" {
 		voters = slices.DeleteFunc(slices.Clone(voters), func(id int) bool { return r.leaves(r.machines[id-1]) })
 	}
@@ -132,11 +133,18 @@ func (r simReview) lostQuorum() []simHarm {
 		return after(h) && !r.stops(h) && !(r.restarts(h) && r.command.has("--at-once"))
 	})
 	if pauses || r.some(func(h *simHost) bool {
-		return r.restarts(h) && !r.quorum(voters, func(o *simHost) bool { return o != h && after(o) })
+		return r.restarts(h) && (!r.quorum(voters, func(o *simHost) bool { return o != h && after(o) }) ||
+			!r.setup.has("reconfig") && !r.quorum(former, func(o *simHost) bool { return o != h && (after(o) || r.serves(o) && r.stopsLast()) }))
 	}) {
 		return []simHarm{{"interrupts the quorum", r.answer.Outage != "" || r.says("clients wait .*restart")}}
 	}
 	return nil
+}
+
+// stopsLast reports whether the plan stops a server only after its restarts.
+func (r simReview) stopsLast() bool {
+	text := "\n" + strings.Join(lines(r.answer.Plan), "\n")
+	return strings.Index(text, "\nstop server") > strings.LastIndex(text, "\nrestart server")
 }
 
 // tooLight finds plans after which all members together are no quorum.

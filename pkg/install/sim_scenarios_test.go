@@ -24,6 +24,7 @@ var simScenarios = map[string][]string{
 	"members": {
 		"3 | | install +grown", "1 plain | | install +grown", "3 | | install +shrunk", "5 | | install +shrunk",
 		"3 | | remove zk1", "3 plain | | remove zk3", "5 | zk4:dead zk5:dead | remove zk5", "3 | zk2:empty | remove zk3",
+		"4 | | remove zk4", "4 | | remove zk1", "4 | zk4:dead | remove zk4",
 		"3 | | replace zk2 --address", "3 plain | zk2:dead | replace zk2 --address", "3 | zk2:empty | replace zk2", "3 | zk2:stopped | replace zk2", "3 | zk2:no-ssh | replace zk2 --address",
 		"3 | | rename zk1", "3 plain | zk3:stopped | rename zk2",
 	},

@@ -5,6 +5,7 @@ package promises
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -46,6 +47,38 @@ func TestRemoveFourthVoter(t *testing.T) {
 	f, _ := installed(t, 4)
 	f.OK(t, "leader", "move", "zk3", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
+}
+
+// The machine that the leader has left takes the place of another one.
+func TestReplaceOntoRemovedHost(t *testing.T) {
+	sample.Omit(t)
+	f, addresses := installed(t, 4)
+	f.OK(t, "leader", "move", "zk4", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
+	replace := "zkctl replace zk1 --address " + addresses[3] + " -i hosts.yaml --yes"
+	out := f.Expect(t, 1, replace, addresses[3]+" has the data of server 4", "ssh root@"+addresses[3]+" mv ").All()
+	for _, move := range regexp.MustCompile(`mv \S+ \S+`).FindAllString(out, -1) {
+		harness.Exec(t, f.Servers[3], move)
+	}
+	f.Expect(t, 0, replace)
+}
+
+// An application has set an ACL of its own, and a disk is lost.
+func TestReplaceLeavesACLs(t *testing.T) {
+	sample.Omit(t)
+	f := fixture.Boot(t, testbed.Options{Hosts: 3, NoSync: true}).Case(t)
+	f.Write(t, "hosts.yaml", `ssh: {user: root}
+auth: {acls: [{path: /app, acl: ["world:anyone:cdrwa"]}]}
+hosts: [{name: zk1, address: 10.77.0.11}, {name: zk2, address: 10.77.0.12}, {name: zk3, address: 10.77.0.13}]
+`)
+	f.OK(t, "install", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "znode", "create", "/app/own", "--acl", "world:anyone:ra", "-i", "hosts.yaml")
+	f.OK(t, "stop", "-i", "hosts.yaml", "--only", "zk2", "--yes")
+	harness.Exec(t, f.Servers[1], "rm -r /var/lib/zkctl/zkdata /var/lib/zkctl/zkdatalog")
+	f.OK(t, "replace", "zk2", "-i", "hosts.yaml", "--yes")
+	if out := f.OK(t, "znode", "getAcl", "/app/own", "-i", "hosts.yaml").Stdout; strings.Contains(out, "cdrwa") {
+		t.Errorf("the ACL is now %s", out)
+	}
 }
 
 // The priority makes the new server the next leader.

@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/setup"
@@ -34,6 +38,8 @@ type Operation struct {
 	Reconfig  bool                 // a reconfig request changes the member list before the first stage
 	Stages    []Stage              // exactly one is neither Former nor Sick
 	Notes     []string             // the risks, for the user
+
+	moves bool // the server Joins gets another machine
 }
 
 // A Stage is a job for the changed inventory or, if Former is set, for the host alone with the former one.
@@ -65,7 +71,7 @@ func (o *Operation) sickHost(in plan.Inputs, at int) (facts []safety.Server, sto
 			continue
 		}
 		facts[at].Reached = true
-		o.note("%s stays installed on its host, which cannot be changed: %v. Keep the host off, or repair it and run zkctl uninstall --only %[1]s with the former inventory", s.Name, s.Machine.Sick)
+		o.note("%s stays installed on its host, which cannot be changed: %v. Keep the host off, or repair it and run zkctl uninstall --only %[1]s -i FILE with the former inventory", s.Name, s.Machine.Sick)
 		h := setup.StopSick(in, s)
 		for i, c := range h.Changes {
 			h.Changes[i].Apply = action.UnlessServes(in.Prober, s.Server, c.Apply)
@@ -121,6 +127,7 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 	}
 	_, noFiles := spec.ClientTLS(in.Hosts.Servers[at])
 	how := spec.Mode{Repairs: noFiles != nil || in.Hosts.Try(func() { in.Hosts.Secrets(nil, nil) }) != nil}
+	votes := false // the others need its vote until they have restarted
 	if leaves.Role != inventory.Observer {
 		others := slices.Delete(slices.Clone(facts), at, at+1)
 		stay := lists.Map(lists.Filter(others, func(f safety.Server) bool { return f.Role != inventory.Observer }), func(f safety.Server) string { return f.Name })
@@ -130,12 +137,33 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 		}
 		o.Notes = append(o.Notes, election(leaves)...)
 		how.MayInterrupt = !o.Reconfig && o.noSpare(others, name)
+		if serve, needed := othersThatVote(facts, name); needed && !o.Reconfig && !how.MayInterrupt { // they restart with the former list
+			if votes = leaves.Serves && leaves.Reached && stopSick == nil; !votes {
+				o.Notes = append(o.Notes, risk.OnlyTheseVote(serve))
+			}
+		}
 		o.Notes = append(o.Notes, risk.Survives(leaves.Votes, len(stay)+1, stay)...)
 	}
-	if o.Stages = append(stopSick, o.installAll(in, how)); leaves.Reached && stopSick == nil {
-		o.Stages = []Stage{stop(), o.Stages[0], uninstall()}
+	switch install := o.installAll(in, how); {
+	case votes:
+		o.Stages = append(handOver(in, at), install, stop(), uninstall())
+	case leaves.Reached && stopSick == nil:
+		o.Stages = []Stage{stop(), install, uninstall()}
+	default:
+		o.Stages = append(stopSick, install)
 	}
 	return o, nil
+}
+
+// handOver returns the stage in which a server that leaves gives up the lead, if it has that. A server with the new member list
+// would not follow it.
+func handOver(in plan.Inputs, at int) []Stage {
+	leaves := in.State.Servers[at]
+	if leaves.Mode != fourletter.ModeLeader {
+		return nil
+	}
+	serve, _ := othersThatVote(in.State.Servers, leaves.Name)
+	return []Stage{{Job: setup.HandOverJob(leaves.Name, in.Hosts.Servers[in.Hosts.Index(serve[0])], false), Former: true, Elects: true}}
 }
 
 // Replace returns the operation of [install.Session.PlanReplace].
@@ -184,7 +212,7 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 	facts, f, inv := in.State.Servers, in.State.Servers[at], *o.Inventory
 	inv.Hosts = slices.Clone(inv.Hosts)
 	inv.Hosts[at].ID = serverid.AtNewAddress(in.State.Claims, in.Hosts.Servers[at], is)
-	o.Inventory, o.Joins, o.Reconfig = &inv, is.Name, slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)
+	o.Inventory, o.Joins, o.moves, o.Reconfig = &inv, is.Name, true, slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)
 	switch {
 	case o.Stages != nil: // the host is sick
 	case f.Reached:
@@ -196,6 +224,20 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 		o.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", humanize.List(serve), f.Name)
 	}
 	o.Stages = append(o.Stages, o.installAll(in, spec.Mode{Repairs: true, MayInterrupt: !o.Reconfig && o.noSpare(facts, f.Name)}))
+}
+
+// Occupied returns an error if the new machine of a server has the data of another one. after is for the changed inventory.
+func (o Operation) Occupied(after plan.Inputs) error {
+	at, has := after.Hosts.Index(o.Joins), after.State.Own[o.Joins]
+	if !o.moves || at < 0 || has == 0 || has == o.Inventory.Hosts[at].ID {
+		return nil
+	}
+	v := after.Hosts.Servers[at]
+	moves := lists.Map(datadir.Of(v), func(dir string) string {
+		return advice.On(advice.Shell(v), fmt.Sprintf("mv %s %s", shellquote.Path(dir), shellquote.Path(fmt.Sprintf("%s.server-%d", dir, has))))
+	})
+	return refuse("replace", o.Joins, fmt.Sprintf("its new machine %s has the data of server %d in %s", v.Address, has, v.Paths.DataDir),
+		"if zkctl remove has left them there, set them aside and run the command again: "+strings.Join(moves, " && "))
 }
 
 // Rename returns the operation of [install.Session.PlanRename].

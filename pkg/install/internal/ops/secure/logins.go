@@ -132,6 +132,10 @@ func ACLs(p *ops.Planner) {
 	if p.Fail(invalid) || len(rules) == 0 {
 		return
 	}
+	if p.Gate.Shared { // an operation on the members leaves the znodes alone, and needs no login
+		p.Note("", "the ACLs stay as they are; zkctl install compares them with auth.acls")
+		return
+	}
 	for name, setup := range a.Stages[len(a.Stages)-1] {
 		if _, chosen := a.Versions[name]; !chosen && a.Goal.Clients != authplan.Off && (setup.Clients == authplan.Off || !a.Found[name].Clients.Offers(a.Clients)) {
 			p.Note(name, "the ACLs are set when zkctl install has given this server the logins too")
@@ -144,10 +148,6 @@ func ACLs(p *ops.Planner) {
 		if counts, unknown = p.Prober.CountACLs(rules); unknown != nil {
 			p.Note("", "it is unknown how many ACLs change: "+unknown.Error())
 		}
-	}
-	if counts == nil && p.Mode.Repairs { // a repair must not fail for lack of a client's certificate or login
-		p.Note("", "the ACLs stay as they are; zkctl install compares them with auth.acls")
-		return
 	}
 	for i, rule := range rules {
 		risk, what := spec.RiskDisruption, fmt.Sprintf("set the ACL of %s and below to %s", rule.Path, aclText(rule.ACL))
