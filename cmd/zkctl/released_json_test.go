@@ -70,7 +70,7 @@ func jsonAnswers() map[string][]any {
 		"snapshot stats":            {inspect.SnapshotStats{}},
 		"snapshot verify":           {inspect.SnapshotReport{}},
 		"start":                     {setup.ServiceReport{}, install.Event{}},
-		"status":                    {health.EnsembleReport{}},
+		"status":                    {health.EnsembleReport{}, observe.Ledger{}}, // the ledger is in a znode, which any release may read
 		"stop":                      {setup.ServiceReport{}, install.Event{}},
 		"tls disable":               {setup.InstallReport{}, install.Event{}},
 		"tls enable":                {setup.InstallReport{}, install.Event{}},

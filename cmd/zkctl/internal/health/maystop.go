@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/hostname"
 
@@ -64,13 +65,19 @@ func onMachineOf(targets []target.Target, name string) ([]string, error) {
 	}
 	nameOf := func(t target.Target) string { return t.Name }
 	if at < 0 {
-		return nil, cmdutil.Usagef("--may-stop %q: there is no such host; name one of %s", name, strings.Join(lists.Map(targets, nameOf), ", "))
+		return nil, cmdutil.Usagef("there is no host %q; name one of %s", name, strings.Join(lists.Map(targets, nameOf), ", "))
 	}
 	return lists.Map(lists.Filter(targets, func(t target.Target) bool { return namesOf(t)[0] == namesOf(targets[at])[0] }), nameOf), nil
 }
 
-// MayStop says whether the ensemble goes on serving without some servers. The error has the exit status for a no.
-func (s *Survey) MayStop(servers []string) (*StopReport, error) {
+// A Reservation says that a server may be down until some time.
+type Reservation struct {
+	Server string    `json:"server"`
+	Until  time.Time `json:"until"`
+}
+
+// MayStop says whether the ensemble goes on serving without some servers, and without the reserved ones. The error has the exit status for a no.
+func (s *Survey) MayStop(servers []string, reserved []Reservation) (*StopReport, error) {
 	r := &StopReport{Servers: servers}
 	spared, known := s.Facts.Spares(s.Findings, servers)
 	why, status := "the other voters could not form a quorum", cmdutil.ExitDegraded
@@ -81,10 +88,17 @@ func (s *Survey) MayStop(servers []string) (*StopReport, error) {
 		why = "it is the only server"
 	case !known:
 		why = "the leader or the voters are unknown; name all servers, or an inventory"
+	case spared && len(reserved) > 0 && !s.sparesWith(servers, reserved):
+		why = "the turn is reserved for " + humanize.List(lists.Map(reserved, func(r Reservation) string { return r.Server + " until " + r.Until.UTC().Format(time.DateTime) + " UTC" }))
 	case spared:
 		r.OK, r.Text = true, humanize.List(servers)+" may go down now: the other voters keep a quorum"
 		return r, nil
 	}
 	r.Text = fmt.Sprintf("%s must not go down now: %s", humanize.List(servers), why)
 	return r, cmdutil.ExitError(status)
+}
+
+func (s *Survey) sparesWith(servers []string, reserved []Reservation) bool {
+	spared, _ := s.Facts.Spares(s.Findings, slices.Concat(servers, lists.Map(reserved, func(r Reservation) string { return r.Server })))
+	return spared
 }

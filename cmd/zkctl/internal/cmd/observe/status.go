@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -18,12 +19,14 @@ import (
 )
 
 type statusOptions struct {
-	env     cmdutil.Environment
-	targets target.Flags
-	output  ui.Output
-	wide    bool
-	watch   watchInterval
-	mayStop cli.StringSlice
+	env              cmdutil.Environment
+	targets          target.Flags
+	output           ui.Output
+	wide             bool
+	watch            watchInterval
+	mayStop, release cli.StringSlice
+	reserve          time.Duration
+	auth             target.AuthFlags
 }
 
 // verdictStatuses explains the exit statuses of status and leader.
@@ -35,17 +38,28 @@ func StatusCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "status", Usage: "show every server, and whether the ensemble is healthy",
 		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
-			"With --may-stop it exits 0 only if the other voters keep a quorum without all servers on the machine of HOST, which is a name or an address.",
+			"With --may-stop it exits 0 only if the other voters keep a quorum without all servers on the machine of HOST, which is a name or an address. " +
+			"Hosts that another tool has reserved count as down.",
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
 			&cli.StringSliceFlag{Name: "may-stop", Usage: "`HOST` exit 0 only if it may go down now; repeatable", Destination: &o.mayStop},
+			&cli.DurationFlag{Name: "reserve", Usage: "`TIME` for which a yes of --may-stop reserves the turn", Destination: &o.reserve, Action: target.Positive("reserve"), DefaultText: "none"},
+			&cli.StringSliceFlag{Name: "release", Usage: "`HOST` end its reservation; repeatable", Destination: &o.release},
+			o.auth.AuthFlag(),
 			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("status takes no arguments; name servers with --servers %s", shellquote.Word(strings.Join(c.Args().Slice(), ",")))
 			}
-			if c.IsSet("may-stop") && o.watch > 0 {
+			switch asks, releases := c.IsSet("may-stop"), c.IsSet("release"); {
+			case asks && o.watch > 0:
 				return cmdutil.Usagef("--may-stop takes no --watch")
+			case releases && (asks || o.watch > 0):
+				return cmdutil.Usagef("--release takes neither --may-stop nor --watch")
+			case c.IsSet("reserve") && !asks:
+				return cmdutil.Usagef("--reserve needs --may-stop HOST")
+			case c.IsSet("auth-file") && !asks && !releases:
+				return cmdutil.Usagef("--auth-file needs --may-stop or --release; the status itself needs no login")
 			}
 			return o.run(c.Context)
 		},
@@ -65,18 +79,25 @@ func (o *statusOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	last, err := o.releaseTurn(ctx, chosen)
+	if err != nil {
+		return err
+	}
 	s := survey(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
 	report, exit := s.Report(), s.Exit()
 	if stopping != nil {
-		report.MayStop, exit = s.MayStop(stopping)
+		report.MayStop, exit = o.decide(ctx, s, survey, stopping)
+		last = report.MayStop.Text
+	} else if last != "" { // the server may still be starting
+		exit = nil
 	}
 	return cmp.Or(o.output.Print(o.env.Stdout, report, func(w io.Writer) error {
 		err := s.Write(w, o.screen())
-		if err == nil && stopping != nil {
-			_, err = fmt.Fprintf(w, "\n%s\n", report.MayStop.Text)
+		if err == nil && last != "" {
+			_, err = fmt.Fprintf(w, "\n%s\n", last)
 		}
 		return err
 	}), exit)
