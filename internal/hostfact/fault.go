@@ -34,6 +34,7 @@ const (
 	OldStarts             // that one is blocked, but something keeps starting it
 	Unread                // the host was not examined wholly
 	Skipped               // no fault: something was not compared
+	Busy                  // a roll keeps the server down
 )
 
 // An installation refuses a file system with less than this left. A log file grows by 64 MiB at a time.

@@ -62,7 +62,7 @@ func fragile(f Facts, s Server) (out []Finding) {
 // causes are in the order of their certainty. The last one always applies.
 func causes() []func(Facts, Server) (Finding, bool) {
 	return []func(Facts, Server) (Finding, bool){
-		hostDown, unknownHost, dataMissing, diskFull, myIDMissing, myIDWrong, configInvalid, portInUse, cannotStart, dataCorrupt, outOfMemory,
+		hostDown, unknownHost, patched, dataMissing, diskFull, myIDMissing, myIDWrong, configInvalid, portInUse, cannotStart, dataCorrupt, outOfMemory,
 		addressWrong, otherHistory, notAnswering, serverFailed, serverStopped,
 	}
 }

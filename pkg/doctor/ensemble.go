@@ -44,6 +44,7 @@ func noQuorum(f Facts) []Finding {
 	for _, s := range f.Servers {
 		switch {
 		case !isDown(s) || !s.Voter:
+		case slices.ContainsFunc(f.Faults, func(x hostfact.Fault) bool { return x.Kind == hostfact.Busy }): // each has its finding
 		case f.operated(s):
 			found.Commands = []string{"zkctl start " + f.Inventory}
 		case s.Host != nil && s.Host.Err == nil:

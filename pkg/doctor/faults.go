@@ -52,6 +52,15 @@ func cannotStart(f Facts, s Server) (Finding, bool) {
 	return found, true
 }
 
+// patched: a roll works on the host, so zkctl would refuse to start the server.
+func patched(f Facts, s Server) (Finding, bool) {
+	x := f.fault(s, hostfact.Busy)
+	if x == nil {
+		return Finding{}, false
+	}
+	return f.ofFault(ServerStopped, s, x), true
+}
+
 // unsupervised: nothing would start the server after a crash or a reboot.
 func unsupervised(f Facts, s Server) []Finding {
 	if u := s.Host.Unit; s.Serves() && !s.Host.Apache && (u.State == "inactive" || u.State == "failed") && s.Host.PID != 0 {

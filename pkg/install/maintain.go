@@ -17,6 +17,7 @@ type Maintenance struct {
 	Reboot        bool          // after the command
 	RebootTimeout time.Duration // how long a machine may be gone; 0 means 15 minutes
 	StartOver     bool          // also work on the machines that an interrupted run has finished
+	RunTimeout    time.Duration // after which the command is stopped; 0 means an hour
 }
 
 // PlanMaintenance plans a roll that works on one machine after another. It continues an interrupted one with the same Run and
@@ -25,6 +26,6 @@ func (s *Session) PlanMaintenance(ctx context.Context, m Maintenance) (Plan, err
 	if strings.TrimSpace(m.Run) == "" && !m.Reboot {
 		return Plan{}, errors.New("install: Maintenance needs Run or Reboot")
 	}
-	m.RebootTimeout = cmp.Or(max(m.RebootTimeout, 0), 15*time.Minute)
+	m.RebootTimeout, m.RunTimeout = cmp.Or(max(m.RebootTimeout, 0), 15*time.Minute), cmp.Or(max(m.RunTimeout, 0), time.Hour)
 	return s.plan(ctx, setup.MaintenanceJob(maintain.Job(m)))
 }

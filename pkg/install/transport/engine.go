@@ -248,15 +248,21 @@ const searchPath = `PATH=$PATH:` + systemPath + `; export PATH; `
 func (e *engine) script(cmd Command, mark string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `read -r a b c d g e </proc/$$/stat; printf '%%s %%s\n' %s "$g"; printf '%%s\n' %[1]s >&2; `, mark)
-	b.WriteString(`umask 022; ` + searchPath + `LC_ALL=C; LANG=C; export LC_ALL LANG; `)
-	script := b.String() + cmd.line()
+	locale, clean, first := `LC_ALL=C; LANG=C; export LC_ALL LANG; `, QuoteAll(cleanShell(), "sh")+" ", ""
+	if cmd.Login {
+		locale, clean, first = `unset LC_ALL; `, "", asLogin
+	}
+	script := b.String() + `umask 022; ` + searchPath + locale + cmd.line()
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +
-			` >&2; ` + lookFor("sudo") + `exec sudo -H -S -- /bin/sh -c ` + QuoteAll(cleanShell(), "sh", script)
+			` >&2; ` + lookFor("sudo") + `exec sudo -H -S -- /bin/sh -c ` + clean + Quote(script)
 	}
-	return `if [ /dev/stdout -ef /dev/stderr ]; then exit 48; fi; ` + script
+	return first + `if [ /dev/stdout -ef /dev/stderr ]; then exit 48; fi; ` + script
 }
+
+// asLogin begins the script of a command that keeps the variables of the login.
+const asLogin = ": login; "
 
 // exitMerged is the exit status of a script whose two outputs are one.
 const exitMerged = 48

@@ -119,6 +119,7 @@ type Command struct {
 	Reads bool              // the command changes nothing on the host, and leaves no process behind: see [Recall]
 	Once  bool              // with Reads: other hosts notice it, so it waits for its turn instead of running a second time
 	Brief bool              // it may change the host, but leaves no process behind and prints little, so it needs no SSH session of its own
+	Login bool              // it gets all variables that the login and sudo set, unless sudo asks for one-time codes. Not with Reads or Brief
 
 	// Patience is how long the command may neither print nor read anything before it is stopped. The default is 90 s with
 	// Reads and without Stdout, an hour with Brief, and a day otherwise.

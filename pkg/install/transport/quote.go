@@ -22,7 +22,11 @@ func QuoteAll(words ...string) string { return strings.Join(lists.Map(words, Quo
 func commandLine(script string) string {
 	const longest = 4000
 	var b strings.Builder
-	b.WriteString(`exec /bin/sh -c '` + cleanShell() + `' sh 'eval "$(printf %b "$@")"' sh '`)
+	b.WriteString(`exec /bin/sh -c `)
+	if !strings.HasPrefix(script, asLogin) {
+		b.WriteString(`'` + cleanShell() + `' sh `)
+	}
+	b.WriteString(`'eval "$(printf %b "$@")"' sh '`)
 	for word, i := b.Len(), 0; i < len(script); i++ {
 		if b.Len()-word >= longest {
 			b.WriteString(`' '`)

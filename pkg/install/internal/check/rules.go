@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
@@ -137,19 +138,22 @@ func (j judge) mounts() error {
 	return errors.Join(errs...)
 }
 
-// commands refuses to count on a host on which the command of an interrupted roll still runs: it may end with a reboot. Its
-// server is not started, and no other one is restarted, unless the plan continues that roll and waits for the command first.
+// commands refuses to count on a host on which the command of an interrupted roll still runs, or has scheduled a reboot. Its
+// server is not started, and no other one is restarted, unless the plan continues that roll and waits for the host first.
 func (j judge) commands() error {
 	starts := j.plan.Starts()
 	for _, m := range j.Hosts.Reached() {
 		concerned := slices.ContainsFunc(starts, func(st plan.Start) bool { return st.Restart || m.Has(st.Do.Server) })
-		if !concerned || j.Hosts.RunningCommand(m) == 0 {
+		if at := slices.Index(j.Hosts.Machines, m); !concerned || !j.Hosts.Unfinished(m).Busy() || at >= 0 && j.plan.Hosts()[at].Resumes {
 			continue
 		}
-		if at := slices.Index(j.Hosts.Machines, m); at < 0 || !j.plan.Hosts()[at].Resumes {
+		const repeat = "repeat that zkctl restart --run, which zkctl history shows; or wait; or "
+		if pid := j.Hosts.Unfinished(m).PID; pid != 0 {
 			return &problem.Problem{Err: fmt.Errorf("the command of an interrupted roll still runs on %s, and writes to %s", m.Name, j.Hosts.MaintenanceOf(m).OutputFile()),
-				Do: fmt.Sprintf("repeat that zkctl restart --run, which zkctl history shows; or wait; or end the command on that host with kill -- -%d", j.Hosts.RunningCommand(m))}
+				Do: repeat + "end the command: " + advice.On(advice.Shell(j.Hosts.ServersOn(m)[0]), fmt.Sprintf("kill -- -%d", pid))}
 		}
+		return &problem.Problem{Err: fmt.Errorf("an interrupted roll has left a shutdown of %s pending", m.Name),
+			Do: repeat + "cancel it: " + advice.On(advice.Shell(j.Hosts.ServersOn(m)[0]), "shutdown -c")}
 	}
 	return nil
 }
@@ -298,9 +302,13 @@ func outageOf(facts []safety.Server, plan plan.Plan) string {
 			}
 		}
 	}
+	now := slices.Clone(facts)
 	for _, t := range plan.First().Turns {
-		if outage := risk.Outage(facts, risk.Stops{Stopped: t.Servers, Started: started}); t.Machine != "" && outage != "" && len(facts) <= 2 {
+		if outage := risk.Outage(now, risk.Stops{Stopped: t.Servers, Started: started}); t.Machine != "" && outage != "" {
 			return outage
+		}
+		for i, f := range now { // they are back after their turn
+			now[i].Serves = f.Serves || slices.Contains(t.Servers, f.Name)
 		}
 	}
 	return risk.Outage(facts, risk.Stops{Stopped: stopped, Started: started, Rolled: rolled})

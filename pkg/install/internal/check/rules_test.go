@@ -56,6 +56,7 @@ type world struct {
 	full     string           // the server whose disk is full
 	closed   []string         // servers whose quorum port no other one reaches
 	patching string           // the server on whose host a command of an interrupted roll runs
+	goesDown bool             // or has ended, and scheduled a reboot
 }
 
 // A row has the changes of the world, and a part of what the rule says about it. "" is a silent acceptance.
@@ -189,6 +190,15 @@ var tables = map[string][]row{
 		when("one of three restarts", ""),
 		when("one of two restarts", "only zk1 and zk2 can vote", zk3Down),
 		when("voters leave", "the failure of 1 of its servers instead of 3", fourLeave),
+		when("the only voter reboots", "does not serve during this plan", inTurn(plan.Turn{Servers: []string{"zk2"}, Machine: "zk2"}), func(w *world) {
+			for i := range w.State.Servers {
+				w.State.Servers[i].Members = []int{2}
+			}
+		}),
+		when("one that is down reboots first", "", zk3Down, func(w *world) {
+			w.plan.Hosts()[2].Starts = []plan.Start{{Server: "zk3"}}
+			w.plan.First().Turns = []plan.Turn{{Servers: []string{"zk3"}, Machine: "zk3"}, {Servers: []string{"zk2"}, Machine: "zk2"}}
+		}),
 		when("two stop", "does not serve after this plan", noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2", "zk3"} }),
 	},
 	"mounts": {
@@ -228,6 +238,7 @@ var tables = map[string][]row{
 	"commands": {
 		when("none runs", ""),
 		when("one runs on another host", "still runs on zk3", patching("zk3")),
+		when("it has scheduled a reboot", "shutdown of zk3 pending", patching("zk3"), func(w *world) { w.goesDown = true }),
 		when("its server is started", "kill -- -7", patching("zk2"), onlyStarts),
 		when("another server is started", "", patching("zk3"), onlyStarts),
 	},
@@ -418,7 +429,7 @@ func (w *world) giveFacts() {
 			free := map[bool]string{true: "0", false: "9000000"}[v.Name == w.full]
 			gather.Ask(m, fmt.Sprintf("%q", transport.Script("inspect a directory", hostfact.PlaceScript, dir)), known("/\tyes\t/\t9000000 "+free+"\t\n"))
 		}
-		dir, state := w.Hosts.MaintenanceOf(m).Dir, map[bool]string{true: "pid=7"}[v.Name == w.patching]
+		dir, state := w.Hosts.MaintenanceOf(m).Dir, map[bool]string{true: map[bool]string{false: "pid=7", true: "down=1"}[w.goesDown]}[v.Name == w.patching]
 		gather.AskFiles(m, "list "+m.RecordDir(), func(context.Context, transport.Host, string) ([]transport.FileInfo, error) {
 			return []transport.FileInfo{{Name: path.Base(dir)}}, nil
 		}, "")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/check"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/turn"
@@ -119,6 +120,25 @@ func (e rolled) Wait(ctx context.Context, limit time.Duration, server, what stri
 	_ = end("", nil) // the caller explains a failure
 	return err
 }
+
+// watchEvery is the time between two looks at the ensemble during a turn.
+const watchEvery = 250 * time.Millisecond
+
+func (e rolled) Watch(ctx context.Context, look func([]fourletter.Status)) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		_ = spec.Until(ctx, 0, watchEvery, func() bool { // only end ends it
+			if statuses := e.Statuses(ctx); ctx.Err() == nil {
+				look(statuses)
+			}
+			return false
+		})
+	})
+	return func() { cancel(); watching.Wait() }
+}
+
+func (e rolled) Warn(server, what string) { e.Events.Note(spec.PhaseStart, server, "warning: "+what) }
 
 func (e rolled) Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error {
 	end := e.Events.BeginWithin(ctx, limit, spec.PhaseStart, server, what)

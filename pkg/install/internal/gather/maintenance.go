@@ -24,16 +24,16 @@ func (fl *Fleet) Maintenance(m *Machine) maintain.State {
 	return maintain.Parse(m.Output(maintain.StateCommand(fl.MaintenanceOf(m).Dir)...))
 }
 
-// RunningCommand returns the process of an operator's command that a roll has left running on a machine, or 0. Without such
-// a roll it costs no round trip, because the directory of the records is read anyway.
-func (fl *Fleet) RunningCommand(m *Machine) (pid int) {
+// Unfinished returns the state of a machine on which a roll has left its notes, or else the zero value. Without such a roll it costs no
+// round trip, because the directory of the records is read anyway.
+func (fl *Fleet) Unfinished(m *Machine) (st maintain.State) {
 	_ = m.Try(func() { // a directory that cannot be read has no roll of this user
 		name := path.Base(fl.MaintenanceOf(m).Dir)
 		if m.RecordDir() != "" && slices.ContainsFunc(m.List(m.RecordDir()), func(f transport.FileInfo) bool { return f.Name == name }) {
-			pid = fl.Maintenance(m).PID
+			st = fl.Maintenance(m)
 		}
 	})
-	return pid
+	return st
 }
 
 // ownBoot returns the boot id of this machine, or "" on other systems than Linux.

@@ -12,12 +12,14 @@ import (
 
 const restartDescription = "--run and --reboot patch the hosts. For each host, the leader's last, zkctl stops its servers, runs the command, reboots, " +
 	"and waits until they have caught up. The command runs with /bin/sh, as root if zkctl is root there, and gets no input. " +
-	"If it fails, or a host does not return, the other hosts are not touched. For three days, the same zkctl command continues where it ended."
+	"If it fails, a host does not return, or the others lose their quorum, the other hosts are not touched. For three days, the same zkctl command continues where it ended."
 
 // maintenanceFlags returns the flags of a restart that works on whole hosts.
 func (o *serviceOptions) maintenanceFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringSliceFlag{Name: "run", Usage: "`COMMAND` run it on each host while its server is down"},
+		&cli.DurationFlag{Name: "run-timeout", Usage: "`TIME` after which that command is stopped", Value: time.Hour, Destination: &o.job.RunTimeout,
+			Action: target.Positive("run-timeout")},
 		&cli.BoolFlag{Name: "reboot", Usage: "reboot each host while its server is down", Destination: &o.job.Reboot},
 		&cli.DurationFlag{Name: "reboot-timeout", Usage: "`TIME` how long a host may be gone", Value: 15 * time.Minute, Destination: &o.job.RebootTimeout,
 			Action: target.Positive("reboot-timeout")},
@@ -35,6 +37,9 @@ func (o *serviceOptions) checkMaintenance(c *cli.Context) error {
 		return cmdutil.Usagef("--run takes one command; join several with &&")
 	case c.IsSet("run") && (o.job.Run == "" || o.job.Run[0] == '-' || c.Args().Present()):
 		return cmdutil.Usagef("--run needs a command in quotes, such as --run 'apt-get -y upgrade'")
+	}
+	if c.IsSet("run-timeout") && o.job.Run == "" {
+		return cmdutil.Usagef("--run-timeout needs --run")
 	}
 	for _, flag := range []string{"reboot-timeout", "start-over"} {
 		if c.IsSet(flag) && !o.maintains() {

@@ -43,13 +43,14 @@ func (s *Switch) Turn(r *roll.Roll, st *roll.Step, order roll.Order, compare, ti
 	if s.Action == Confirm {
 		t.Add(roll.Prepare, s.Switch)
 	}
-	t.Add(roll.Await, func(ctx context.Context) (err error) {
-		if r.Ensemble.Status(ctx, v).State != fourletter.Serving {
-			err = r.ServesAgain(ctx, v, false)
+	t.Add(roll.Await, func(ctx context.Context) error {
+		if r.Ensemble.Status(ctx, v).State == fourletter.Serving {
+			return nil
 		}
-		if err == nil {
-			err = compare(ctx)
-		}
+		return r.ServesAgain(ctx, v, false)
+	})
+	t.Add(roll.Check, func(ctx context.Context) error {
+		err := compare(ctx)
 		if d, ok := errors.AsType[*Difference](err); ok {
 			s.damaged = slices.Contains(d.Servers, v.Name)
 		}

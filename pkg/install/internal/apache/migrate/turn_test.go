@@ -35,6 +35,9 @@ type world struct {
 	killAt       int    // this one and all after it have no effect
 	differs      string // the server whose tree is wrong after its turn
 	stopped      []string
+
+	diesAt int                       // the leader dies before this operation
+	look   func([]fourletter.Status) // of the present watch; may be nil
 }
 
 // A modelHost implements [Host].
@@ -103,8 +106,13 @@ func (w *world) op(do func()) error {
 	if w.ops++; w.ops == w.failAt || w.killed() {
 		return errInjected
 	}
-	do()
-	if _, down := w.count(); down > 1 {
+	if w.ops == w.diesAt {
+		w.hosts[0].sides[java].runs, w.hosts[0].sides[zkctl].runs = false, false
+	}
+	if do(); w.look != nil {
+		w.look(w.Statuses(context.Background()))
+	}
+	if _, down := w.count(); down > 1 && w.diesAt == 0 {
 		w.t.Fatalf("%s: %d voters are down", w.about, down)
 	}
 	return nil
@@ -189,8 +197,10 @@ func (w *world) Statuses(ctx context.Context) (out []fourletter.Status) {
 
 func (w *world) Status(_ context.Context, v inventory.Server) fourletter.Status {
 	switch h := w.hosts[v.ID-1]; {
-	case !h.up() || !w.serves():
+	case !h.up():
 		return fourletter.Status{State: fourletter.Unreachable}
+	case !w.serves():
+		return fourletter.Status{State: fourletter.NotServing}
 	case !h.votes():
 		return fourletter.Status{State: fourletter.Serving, Role: fourletter.ModeObserver}
 	case v.ID-1 == w.leader:
@@ -211,6 +221,13 @@ func (*world) Wait(_ context.Context, _ time.Duration, _, what string, is func()
 	}
 	return nil
 }
+
+func (w *world) Watch(_ context.Context, look func([]fourletter.Status)) func() {
+	w.look = look
+	return func() { w.look = nil }
+}
+
+func (*world) Warn(string, string) {}
 
 func (*world) Do(ctx context.Context, _, _ string, _ time.Duration, do func(context.Context) error) error {
 	return do(ctx)
@@ -339,6 +356,20 @@ func TestFailurePutsTheOldServerBack(t *testing.T) {
 			}
 			if _, down := w.count(); down > 0 || !errors.Is(err, errInjected) {
 				t.Fatalf("%s: %d servers are down: %v", w.about, down, err)
+			}
+		}
+	}
+}
+
+// The leader dies at each operation of the first turn, until its server zk2 is back.
+func TestAnotherVoterDies(t *testing.T) {
+	for _, to := range []inventory.Engine{zkctl, java} {
+		for diesAt := 4; diesAt < 10; diesAt++ {
+			w := from(t, to, voters(3))
+			w.leader, w.diesAt = 0, diesAt
+			err := w.migrate(to)
+			if !w.serves() || slices.Contains(w.stopped, "zk3") || !errors.Is(err, roll.ErrOutage) || !strings.Contains(err.Error(), "zk1 does not answer") {
+				t.Errorf("to %s, at %d: stopped %v: %v", to, diesAt, w.stopped, err)
 			}
 		}
 	}

@@ -49,18 +49,20 @@ func (r *Roll) endsQuorum(st *Step) bool {
 	return !r.sameVoters(st) && !r.Votes.Quorum(st.Voters, func(id int) bool { return id != st.Server.ID && r.index(id) >= 0 })
 }
 
-// awaitOthers waits until the participants outside a turn are a quorum and serve. If the leader still uses the former member list,
-// they must be a quorum of that one, too. It does not wait in ensembles of one or two servers, where that is impossible.
-// statuses must be from this moment.
-func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.Status) error {
-	servers, server := t.names(), t.Servers[0].Name
-	if !r.Serves || !t.Runs || len(VoterIDs(t.Servers)) == 0 && t.Demoted == nil {
-		return nil
-	}
+// needsOthers reports whether the servers outside a turn must keep the ensemble serving. In an ensemble of one or two they cannot.
+func (r *Roll) needsOthers(t *Turn, statuses []fourletter.Status) bool {
 	// The others cannot serve before a standalone server restarts as a member. Its zoo.cfg may have them already, if an earlier
 	// run was interrupted.
-	alone := r.statusOf(server, statuses).Role == fourletter.ModeStandalone
-	if len(r.Base) <= 2 && len(r.leaderVoters("")) <= 2 || r.MayInterrupt || alone {
+	alone := r.statusOf(t.Servers[0].Name, statuses).Role == fourletter.ModeStandalone
+	votes := len(VoterIDs(t.Servers)) > 0 || t.Demoted != nil
+	return r.Serves && votes && !r.MayInterrupt && !alone && (len(r.Base) > 2 || len(r.leaderVoters("")) > 2)
+}
+
+// awaitOthers waits until the participants outside a turn are a quorum and serve. If the leader still uses the former member list,
+// they must be a quorum of that one, too. statuses must be from this moment.
+func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.Status) error {
+	servers, server := t.names(), t.Servers[0].Name
+	if !t.Runs || !r.needsOthers(t, statuses) {
 		return nil
 	}
 	lack := ""
@@ -68,27 +70,29 @@ func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.S
 		if statuses == nil {
 			statuses = r.Ensemble.Statuses(ctx)
 		}
-		lack, statuses = r.lackWithout(statuses, servers...), nil
+		lack, statuses = r.lackWithout(statuses, serves, servers...), nil
 		return lack, lack == ""
 	})
 	if err != nil {
 		return &problem.Problem{Op: "restart", On: server,
 			Err: fmt.Errorf("not done: %s: %w", lack, err),
-			Do:  "start the other servers first; zkctl status -i shows which ones do not serve"}
+			Do:  "start the other servers first; zkctl status shows which ones do not serve"}
 	}
 	return nil
 }
 
-// lackWithout says why the voters that serve are no quorum without the given ones, in either member list. It returns "" if they
+// lackWithout says why the voters that are up are no quorum without the given ones, in either member list. It returns "" if they
 // are. A list in which they can never be one does not count.
-func (r *Roll) lackWithout(statuses []fourletter.Status, servers ...string) string {
+func (r *Roll) lackWithout(statuses []fourletter.Status, up func(fourletter.Status) bool, servers ...string) string {
 	other := func(id int) bool { return r.index(id) < 0 || !slices.Contains(servers, r.Servers[r.index(id)].Name) }
 	for _, voters := range [][]int{r.leaderVoters(Leader(r.Servers, statuses)), VoterIDs(r.Base)} {
-		serve := slices.DeleteFunc(slices.Clone(voters), func(id int) bool { // the state of those that are not in the inventory is unknown
-			return !other(id) || r.index(id) >= 0 && statuses[r.index(id)].State != fourletter.Serving
-		})
-		if len(voters) > 2 && r.Votes.Quorum(voters, other) && !r.Votes.Quorum(voters, func(id int) bool { return slices.Contains(serve, id) }) {
-			return fmt.Sprintf("only %d other servers serve, but a quorum needs %s", len(serve), r.Votes.Need(len(voters)))
+		others := lists.Filter(voters, other)
+		down := lists.Filter(others, func(id int) bool { return r.index(id) >= 0 && !up(statuses[r.index(id)]) }) // the state of those that are not in the inventory is unknown
+		if len(voters) > 2 && r.Votes.Quorum(voters, other) && !r.Votes.Quorum(voters, func(id int) bool { return other(id) && !slices.Contains(down, id) }) {
+			states := lists.Map(down, func(id int) string {
+				return r.Servers[r.index(id)].Name + map[bool]string{true: " does not serve", false: " does not answer"}[answers(statuses[r.index(id)])]
+			})
+			return fmt.Sprintf("%s, and a quorum needs %s", strings.Join(states, ", "), r.Votes.Need(len(voters)))
 		}
 	}
 	return ""

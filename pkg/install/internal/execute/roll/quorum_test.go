@@ -3,6 +3,7 @@ package roll
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/inventory"
@@ -78,12 +79,9 @@ func TestQuorumOfBothLists(t *testing.T) {
 				now[i] = fourletter.Status{State: fourletter.Unreachable}
 			}
 		}
-		want := ""
-		if tc.serving < tc.quorum {
-			want = fmt.Sprintf("only %d other servers serve, but a quorum needs %d", tc.serving, tc.quorum)
-		}
-		if got := r.lackWithout(now, tc.restart); got != want {
-			t.Errorf("%s: %q, want %q", tc.name, got, want)
+		got := r.lackWithout(now, serves, tc.restart)
+		if want := fmt.Sprintf("%s does not answer, and a quorum needs %d", strings.Join(tc.down, ""), tc.quorum); tc.serving < tc.quorum && got != want || tc.serving >= tc.quorum && got != "" {
+			t.Errorf("%s: %q", tc.name, got)
 		}
 	}
 }

@@ -6,8 +6,10 @@ package roll
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -41,6 +43,7 @@ type Roll struct {
 	Serves       bool          // the ensemble has served since the plan was made, so the turns must keep it serving
 
 	pending []*Turn // those that are not complete
+	watch   *watch  // of the present turn; may be nil
 }
 
 // A Turn takes servers out of service together, and brings them back.
@@ -80,10 +83,11 @@ type Kind int
 // The kinds, in their order.
 const (
 	Prepare Kind = iota // they still run
-	Stop                // a restart goes on until its server runs again
-	Work                // they are down
+	Stop                // it needs a quorum of the others. That of a restart goes on until its server runs again
+	Work                // they are down. It needs that quorum, too
 	Start
 	Await
+	Check  // the servers are back, so the watch has ended
 	Finish // the turn is not undone if this fails
 )
 
@@ -113,6 +117,12 @@ type Ensemble interface {
 	// Wait polls until look reports true. state describes the progress.
 	Wait(ctx context.Context, limit time.Duration, server, what string, look func() (state string, ok bool)) error
 
+	// Watch gives look the statuses again and again in the background. end returns after the last call.
+	Watch(ctx context.Context, look func([]fourletter.Status)) (end func())
+
+	// Warn tells the user something at once.
+	Warn(server, what string)
+
 	// Do runs one action on a server. limit is how long the action may take by itself, or 0 if only ctx ends it.
 	Do(ctx context.Context, server, what string, limit time.Duration, do func(context.Context) error) error
 }
@@ -136,7 +146,7 @@ func (e *ShutOutError) Remedy() string { return e.Do }
 func (r *Roll) Start(ctx context.Context, turns []*Turn) {
 	full := lists.Filter(turns, func(t *Turn) bool { return t.Order == AtOnce && !t.Empty })
 	empty := lists.Filter(turns, func(t *Turn) bool { return t.Order == AtOnce && t.Empty })
-	take := func(_ int, t *Turn) { t.end(r.take(ctx, t)) }
+	take := func(_ int, t *Turn) { t.end(t.take(ctx, nil)) }
 	parallel.Do(full, r.Parallel, take)
 	if len(empty) > 0 && r.mayElect(empty) && !r.includesStandalone(turns) {
 		r.join(ctx, full)
@@ -177,8 +187,8 @@ func (r *Roll) join(ctx context.Context, turns []*Turn) {
 	}
 }
 
-// Take takes the other turns, one after another. If the ensemble has served, the other servers must have a quorum before each.
-// It stops at the first error.
+// Take takes the other turns, one after another. If the ensemble has served, the other servers must have a quorum before and
+// during each. It stops at the first error.
 func (r *Roll) Take(ctx context.Context, turns []*Turn) {
 	r.pending = lists.Filter(turns, (*Turn).isSingle)
 	for statuses := r.Ensemble.Statuses(ctx); len(r.pending) > 0; {
@@ -187,7 +197,8 @@ func (r *Roll) Take(ctx context.Context, turns []*Turn) {
 		t := r.pending[at]
 		err := r.awaitOthers(ctx, t, statuses)
 		if err == nil {
-			err = r.take(ctx, t)
+			r.watch = r.newWatch(t, statuses)
+			err = t.take(ctx, r.watch)
 		}
 		r.pending = slices.Delete(r.pending, at, at+1)
 		if t.end(err); err != nil || len(r.pending) == 0 {
@@ -197,16 +208,31 @@ func (r *Roll) Take(ctx context.Context, turns []*Turn) {
 	}
 }
 
-// take makes the actions of a turn, and undoes it if one fails.
-func (r *Roll) take(ctx context.Context, t *Turn) error {
+// take makes the actions of a turn, and undoes it if one fails. After an outage it only brings the servers back, and returns an error.
+func (t *Turn) take(ctx context.Context, w *watch) (err error) {
+	end := sync.OnceFunc(w.begin(ctx))
+	defer end()
 	for _, a := range t.Actions {
-		if err := a.Do(ctx); err != nil && t.Undo != nil && a.Kind != Finish {
-			return t.Undo(ctx, err)
-		} else if err != nil {
-			return err
+		if a.Kind >= Check {
+			end()
+		}
+		if a.Kind == Stop || a.Kind == Work {
+			err = w.admit(ctx)
+		}
+		if err == nil {
+			err = a.Do(ctx)
+		}
+		if err != nil && t.Undo != nil && a.Kind != Finish {
+			err = t.Undo(ctx, err)
+		}
+		if err != nil {
+			break
 		}
 	}
-	return nil
+	if end(); errors.Is(err, ErrOutage) {
+		return err
+	}
+	return errors.Join(err, w.err())
 }
 
 func (t *Turn) end(err error) {

@@ -3,6 +3,7 @@ package roll
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,9 +19,15 @@ type world struct {
 	down    map[string]bool
 	fails   string // the action that fails
 	did     []string
+
+	kills string                    // the action during which zk3 dies
+	look  func([]fourletter.Status) // of the present watch; may be nil
 }
 
 func (w *world) act(what string) error {
+	if w.down["zk3"] = w.down["zk3"] || what == w.kills; w.look != nil {
+		w.look(w.Statuses(context.Background()))
+	}
 	if w.did = append(w.did, what); what == w.fails {
 		return errors.New("it is broken")
 	}
@@ -31,6 +38,8 @@ func (w *world) Status(_ context.Context, v inventory.Server) fourletter.Status 
 	switch {
 	case w.down[v.Name]:
 		return fourletter.Status{State: fourletter.Unreachable}
+	case w.down["zk3"] && w.down["zk2"] && w.kills != "":
+		return fourletter.Status{State: fourletter.NotServing}
 	case v.ID == 1:
 		return fourletter.Status{State: fourletter.Serving, Role: fourletter.ModeLeader}
 	}
@@ -56,6 +65,13 @@ func (w *world) Wait(_ context.Context, _ time.Duration, _, _ string, is func() 
 	}
 	return nil
 }
+
+func (w *world) Watch(_ context.Context, look func([]fourletter.Status)) func() {
+	w.look = look
+	return func() { w.look = nil }
+}
+
+func (w *world) Warn(string, string) { w.did = append(w.did, "warn") }
 
 func (w *world) Do(ctx context.Context, _, _ string, _ time.Duration, do func(context.Context) error) error {
 	return do(ctx)
@@ -112,7 +128,7 @@ func TestRestart(t *testing.T) {
 		{name: "a failed start goes back to the old driver", fails: "start new zk3",
 			want: turn("zk2") + turn("zk3") + "stop new zk3, undo zk3, start old zk3, ", says: "zk3: its former files were put back, and it was started again and serves"},
 		{name: "a failed write stops nothing", fails: "write zk2", want: "write zk2, undo zk2, ", says: "zk2: its former files were put back"},
-		{name: "no quorum of the others", down: "zk2 zk3", says: "only 1 other servers serve, but a quorum needs 2"},
+		{name: "no quorum of the others", down: "zk2 zk3", says: "zk3 does not answer, and a quorum needs 2"},
 	} {
 		w := &world{down: make(map[string]bool), fails: tc.fails}
 		for _, name := range strings.Fields(tc.down) {
@@ -128,6 +144,22 @@ func TestRestart(t *testing.T) {
 	}
 }
 
+// zk3 dies during each action of the first turn.
+func TestOutageEndsTheRoll(t *testing.T) {
+	for kills, want := range map[string]string{
+		"write zk2":     "write zk2, warn, undo zk2",
+		"stop old zk2":  "write zk2, warn, stop old zk2, switch zk2, start new zk2",
+		"switch zk2":    "write zk2, stop old zk2, warn, switch zk2, start new zk2",
+		"start new zk2": "write zk2, stop old zk2, switch zk2, warn, start new zk2",
+	} {
+		w := &world{down: make(map[string]bool), kills: kills}
+		err := w.restart(t.Context(), w)
+		if got := strings.Join(w.did, ", "); got != want || w.down["zk2"] || !errors.Is(err, ErrOutage) || !strings.Contains(err.Error(), "zk3 does not answer") {
+			t.Errorf("during %s:\n got %s: %v\nwant %s", kills, got, err, want)
+		}
+	}
+}
+
 // crowd is a world with clients on zk2. When that has restarted, one of them connects to zk1 with each poll, if they return.
 type crowd struct {
 	*world
@@ -138,7 +170,7 @@ type crowd struct {
 func (c *crowd) Statuses(ctx context.Context) []fourletter.Status {
 	all := c.world.Statuses(ctx)
 	all[0].Connections, all[1].Connections, all[2].Connections = 1+c.back, 1, 1
-	if len(c.did) == 0 {
+	if !slices.Contains(c.did, "start new zk2") {
 		all[1].Connections += c.clients
 	} else if c.returns && c.back < c.clients {
 		c.back++
@@ -146,6 +178,8 @@ func (c *crowd) Statuses(ctx context.Context) []fourletter.Status {
 	c.did = append(c.did, "poll")
 	return all
 }
+
+func (*crowd) Watch(context.Context, func([]fourletter.Status)) func() { return func() {} }
 
 // Wait gives up after five polls.
 func (c *crowd) Wait(ctx context.Context, limit time.Duration, server, what string, is func() (string, bool)) (err error) {

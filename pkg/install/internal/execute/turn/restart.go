@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
@@ -132,7 +133,7 @@ func (ch turnChange) Undo(ctx context.Context) error {
 		err = restore()
 	}
 	for _, dir := range left {
-		r.Events.Note(spec.PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: rm -r "+shellquote.Path(dir))
+		r.Events.Note(spec.PhaseStart, st.Server, "its data moved back; delete the copy when you no longer need it: "+advice.On(advice.Shell(c.Server), "rm -r "+shellquote.Path(dir)))
 	}
 	return err
 }
@@ -180,7 +181,9 @@ func (r run) relocate(ctx context.Context, st plan.Start) error {
 		return nil
 	}
 	return r.do(ctx, st.Server, "move the data: "+st.Do.Move.Where(), func(ctx context.Context) error {
-		return st.Do.Move.Forward(ctx, func() error {
+		copying, release := r.UntilOutage(ctx)
+		defer release()
+		return st.Do.Move.Forward(copying, func() error {
 			r.Files.Lock()
 			defer r.Files.Unlock()
 			err := r.write(ctx, st)

@@ -29,6 +29,7 @@ type Visit struct {
 	On       []*gather.Machine // the inventory may name the machine by several addresses
 	Changes  []plan.Change     // of the first one
 	Finished []string          // the servers that are finished after it
+	Busy     bool              // an interrupted run has left its command running, or the host going down
 	Ends     bool              // the notes on the hosts are not needed afterwards
 }
 
@@ -51,8 +52,9 @@ type visit struct {
 	starts []plan.Start
 
 	state   maintain.State
+	signals int      // that the command has got
 	mounts  []string // of the data directories, before the servers were stopped
-	stopped bool     // the stop of the servers has begun, and their start has not
+	stopped bool     // the servers are down or being stopped, and their start has not begun
 	busy    bool     // the command may run, or the host may go down, so no server must be started
 }
 
@@ -63,13 +65,24 @@ func (v Visit) actions(r *plan.Run, planned plan.Turn, starts []plan.Start) *rol
 	it := &visit{Visit: v, run: run{r}, host: r.Hosts.MaintenanceOf(v.On[0]), starts: starts}
 	t := &roll.Turn{Servers: v.Servers(), Order: planned.Order, Undo: it.giveUp, Runs: slices.ContainsFunc(starts, func(st plan.Start) bool { return st.Restart })}
 	t.Add(roll.Prepare, func(ctx context.Context) error { return it.prepare(ctx, t.Runs) })
-	t.Add(roll.Stop, it.stop)
-	t.Add(roll.Work, func(ctx context.Context) error {
+	stop, work := roll.Stop, roll.Work
+	if v.Busy { // nothing begins, and the servers cannot start before it has ended
+		stop, work = roll.Await, roll.Await
+	}
+	t.Add(stop, it.stop)
+	t.Add(work, func(ctx context.Context) error {
 		return it.step(ctx, plan.RunsCommand, "run the command", it.state.Ran(v.Job), it.runCommand)
 	})
-	t.Add(roll.Work, func(ctx context.Context) error { // the command may have rebooted the host
+	reboot := func(ctx context.Context) error {
 		return it.step(ctx, plan.Reboots, "reboot", it.state.Worked(v.Job), it.reboot)
+	}
+	t.Add(roll.Await, func(ctx context.Context) error {
+		if it.state.GoesDown { // through the command
+			return reboot(ctx)
+		}
+		return it.awaitInhibitors(ctx)
 	})
+	t.Add(roll.Work, reboot)
 	t.Add(roll.Start, func(ctx context.Context) error { return it.startServers(ctx, r.Serves) })
 	t.Add(roll.Finish, it.finish)
 	return t
@@ -78,14 +91,17 @@ func (v Visit) actions(r *plan.Run, planned plan.Turn, starts []plan.Start) *rol
 // prepare reads how far the host has come. Earlier visits may have changed the other hosts, so it tries their links again.
 func (v *visit) prepare(ctx context.Context, runs bool) error {
 	state, err := v.host.State(ctx)
-	if v.state = state.For(v.Job, v.Events.Now()); err != nil || v.state.Worked(v.Job) {
+	if v.state, v.stopped = state.For(v.Job, v.Events.Now()), err == nil && !runs; err != nil || v.state.Worked(v.Job) {
 		return err
 	}
 	if servers := v.Visit.Servers(); runs && v.Serves && len(roll.VoterIDs(servers)) > 0 {
 		err = v.Hosts.Decide(ctx, func() { check.Spared(v.Inputs, spec.Names(servers)) })
 	}
-	if v.busy = v.state.PID != 0 || v.state.GoesDown; err == nil && !v.busy {
+	if v.busy = v.state.Busy(); err == nil && !v.busy {
 		v.mounts, err = v.readMounts(ctx)
+	}
+	if err == nil && runs {
+		err = v.awaitInhibitors(ctx)
 	}
 	return err
 }
@@ -137,6 +153,7 @@ func (v *visit) step(ctx context.Context, kind plan.Kind, what string, done bool
 		err = v.do(ctx, server, what, do)
 	}
 	if c := lists.First(v.Changes, func(c plan.Change) bool { return c.Kind == kind }); err == nil && c.What != "" {
+		v.Changes = lists.Filter(v.Changes, func(c plan.Change) bool { return c.Kind != kind })
 		v.Done(server, c.What)
 	}
 	return err

@@ -2,6 +2,7 @@ package turn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
@@ -19,9 +21,10 @@ import (
 )
 
 const (
-	followEvery = 250 * time.Millisecond // the output of a command is read
-	redialEvery = time.Second            // a host that reboots is tried
-	longestLine = 16 << 10               // of a command's output; a longer one is shown in parts
+	followEvery  = 250 * time.Millisecond // the output of a command is read
+	redialEvery  = time.Second            // a host that reboots is tried
+	killPatience = 10 * time.Second       // between the signals for a command whose time is over
+	longestLine  = 16 << 10               // of a command's output; a longer one is shown in parts
 )
 
 // runCommand starts the operator's command unless it runs, and shows its output until it ends.
@@ -40,11 +43,14 @@ func (v *visit) runCommand(ctx context.Context) error {
 	if err := v.follow(ctx); err != nil {
 		do := "run the same zkctl command again to continue"
 		if v.state.PID != 0 {
-			do += fmt.Sprintf("; or end it on that host with kill -- -%d, and run zkctl start", v.state.PID)
+			do += "; or end it with " + advice.On(advice.Shell(v.On[0].Servers[0]), fmt.Sprintf("kill -- -%d", v.state.PID)) + ", and run zkctl start"
 		}
 		return fail(fmt.Errorf("%w; the command goes on there, and ZooKeeper stays stopped", err), do)
 	}
 	switch v.busy = v.state.GoesDown; {
+	case v.signals > 0 && v.state.Status != 0:
+		return fail(fmt.Errorf("it had not ended after %s, and was stopped", humanize.Duration(v.Job.RunTimeout)),
+			"see "+v.host.OutputFile()+" there, and repair what it has left half done. A slow one needs a longer --run-timeout")
 	case v.state.Status > 0:
 		return fail(fmt.Errorf("it ended with exit status %d", v.state.Status), "read its output above, or in "+v.host.OutputFile()+" there. The next run repeats it on this host")
 	case v.state.Status < 0 && v.state.Rebooted():
@@ -64,7 +70,7 @@ func (v *visit) follow(ctx context.Context) error {
 		}
 	}
 	defer func() { show(rest) }()
-	for offset := 0; ; {
+	for offset, began := 0, time.Now(); ; {
 		state, err := v.host.State(ctx) // first, so that the output of a command that has ended is complete
 		var out []byte
 		if err == nil {
@@ -90,6 +96,10 @@ func (v *visit) follow(ctx context.Context) error {
 			}
 		case len(out) == 0 && state.PID == 0:
 			return nil
+		case state.PID != 0 && time.Since(began) > v.Job.RunTimeout+time.Duration(v.signals)*killPatience:
+			if err := v.signal(ctx); err != nil {
+				return err
+			}
 		case len(out) == 0:
 			select {
 			case <-ctx.Done():
@@ -97,6 +107,33 @@ func (v *visit) follow(ctx context.Context) error {
 			}
 		}
 	}
+}
+
+// signal asks the command to end, and kills it the second time.
+func (v *visit) signal(ctx context.Context) error {
+	if v.signals++; v.signals > 2 {
+		return fmt.Errorf("it has not ended after %s, and cannot be killed", humanize.Duration(v.Job.RunTimeout))
+	}
+	return v.host.Signal(ctx, v.state.PID, v.signals > 1)
+}
+
+// awaitInhibitors waits while a program blocks the shutdown of a host that has yet to reboot.
+func (v *visit) awaitInhibitors(ctx context.Context) (err error) {
+	if !v.Job.Reboot || v.state.Rebooted() || v.busy {
+		return nil
+	}
+	wait, release := v.UntilOutage(ctx)
+	defer release()
+	name, who := v.On[0].Name, ""
+	ended := v.Ensemble.Wait(wait, v.Timeout, name, "wait until no program blocks the reboot", func() (string, bool) {
+		who, err = v.host.Inhibitors(ctx)
+		return who, who == "" || err != nil
+	})
+	if ended == nil || wait.Err() != nil {
+		return cmp.Or(ended, err)
+	}
+	return &problem.Problem{Op: "reboot", On: name, Err: errors.New("a program inhibits the shutdown: " + plaintext.Of(who)),
+		Do: "let it finish, or end it, and run the command again; --timeout sets how long zkctl waits for it"}
 }
 
 // reboot reboots the machine, unless the command has begun that, and waits until it has another boot id.

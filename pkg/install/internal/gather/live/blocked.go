@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -18,7 +19,7 @@ import (
 // watchEvery is the time between two looks at the ports. Most waits end before the first one.
 const watchEvery = 2 * time.Second
 
-// A portWatch tries the ports between the servers while a wait lasts.
+// A portWatch tries the ports between the servers while a wait lasts, and looks for their processes.
 type portWatch struct {
 	*Prober
 	awaits func(inventory.Server) bool
@@ -26,11 +27,12 @@ type portWatch struct {
 	last   time.Time
 	blocks []gather.Block // of the last look
 	cut    int            // looks in a row that found an awaited server cut off
+	gone   map[string]int // and, by server, that found no process
 }
 
 // watch returns the watch for a wait for some servers. The wait should end when it is hopeless.
 func (pr *Prober) watch(awaits func(inventory.Server) bool) *portWatch {
-	return &portWatch{Prober: pr, awaits: awaits, last: time.Now()}
+	return &portWatch{Prober: pr, awaits: awaits, last: time.Now(), gone: make(map[string]int)}
 }
 
 // explain returns the result of a wait that has ended with err. If it has failed, closed has the ports that were found closed,
@@ -38,6 +40,9 @@ func (pr *Prober) watch(awaits func(inventory.Server) bool) *portWatch {
 func (w *portWatch) explain(err error) (closed, result error) {
 	if w.cut > 1 {
 		err = errors.New("the servers cannot connect to each other")
+	}
+	if names := w.ended(); len(names) > 0 {
+		err = errors.New("the process of " + humanize.List(names) + " has ended")
 	}
 	if err == nil {
 		return nil, nil
@@ -47,10 +52,13 @@ func (w *portWatch) explain(err error) (closed, result error) {
 
 // hopeless looks at the ports if that is due. One look is not enough, because the network may fail for a moment.
 func (w *portWatch) hopeless(ctx context.Context) bool {
-	if time.Since(w.last) < watchEvery || len(w.Hosts.Servers) < 2 {
+	if time.Since(w.last) < watchEvery {
 		return false
 	}
 	statuses := w.Statuses(ctx)
+	if w.lookForProcesses(ctx, statuses); len(w.ended()) > 0 {
+		return true
+	}
 	var runs, seeks []inventory.Server
 	for i, v := range w.Hosts.Servers {
 		if statuses[i].State != fourletter.Unreachable {
@@ -77,6 +85,31 @@ func (w *portWatch) hopeless(ctx context.Context) bool {
 		w.cut = 0
 	}
 	return w.cut > 1
+}
+
+// goneLooks is how often a server must have no process to count as ended. systemd starts it again after two seconds.
+const goneLooks = 4
+
+// lookForProcesses counts the looks that find no process of an awaited server.
+func (w *portWatch) lookForProcesses(ctx context.Context, statuses []fourletter.Status) {
+	for i, v := range w.Hosts.Servers {
+		looks := 0
+		if m := w.Hosts.MachineOf(v.Name); m != nil && w.awaits(v) && statuses[i].State == fourletter.Unreachable && !v.Apache.IsSet() { // that may have either engine
+			mayRun := func(as inventory.Server) bool {
+				p, err := m.Driver(as, m.Systemd(as)).Process(ctx)
+				return err != nil || p.PID != 0
+			}
+			if !mayRun(v) && !mayRun(m.Installed(v)) {
+				looks = w.gone[v.Name] + 1
+			}
+		}
+		w.gone[v.Name] = looks
+	}
+}
+
+// ended returns the awaited servers whose processes have ended.
+func (w *portWatch) ended() []string {
+	return lists.Filter(spec.Names(w.Hosts.Servers), func(name string) bool { return w.gone[name] >= goneLooks })
 }
 
 // cutOff reports whether a server cannot follow the leader. If there is none, it reports whether it can neither follow nor

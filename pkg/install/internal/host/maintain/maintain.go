@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,7 @@ type Job struct {
 	Reboot        bool
 	RebootTimeout time.Duration
 	StartOver     bool // the notes of an interrupted roll do not count
+	RunTimeout    time.Duration
 }
 
 // ID is equal for jobs that do the same. The command may have a secret, so a note does not keep it.
@@ -67,6 +69,9 @@ func (s State) For(j Job, now time.Time) State {
 // Ran reports whether the job's command has succeeded, if it has one.
 func (s State) Ran(j Job) bool { return j.Run == "" || s.Status == 0 }
 
+// Busy reports whether the command runs or the host goes down, so that nobody can count on its servers.
+func (s State) Busy() bool { return s.PID != 0 || s.GoesDown }
+
 // Rebooted reports whether the host has rebooted since the roll has begun there.
 func (s State) Rebooted() bool { return s.Note.Boot != "" && s.Boot != s.Note.Boot }
 
@@ -74,9 +79,11 @@ func (s State) Rebooted() bool { return s.Note.Boot != "" && s.Boot != s.Note.Bo
 func (s State) Worked(j Job) bool { return s.Ran(j) && (!j.Reboot || s.Rebooted()) && !s.GoesDown }
 
 // StateScript prints a [State] for the directory $1. It looks for the process first: a command that ends meanwhile has a status.
+// A scheduled shutdown counts in its last five minutes, and from the start if it is newer than the command.
 const StateScript = `read -r boot </proc/sys/kernel/random/boot_id; echo "boot=$boot"
 if [ -d /run/systemd/system ]; then
-  [ "$(systemctl is-system-running)" = stopping ] || { [ -e /run/systemd/shutdown/scheduled ] && [ -e /run/nologin ]; }
+  [ "$(systemctl is-system-running)" = stopping ] || { due=/run/systemd/shutdown/scheduled; [ -e $due ] &&
+    { [ -e /run/nologin ] || { [ -e "$1/command" ] && [ ! "$1/command" -nt $due ]; }; }; }
 else
   runlevel | grep -q '[06]$'
 fi 2>/dev/null && echo down=1
@@ -173,8 +180,39 @@ func (h Host) Start(ctx context.Context, command string) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.Conn.Run(ctx, transport.Command{Argv: logout.Outlasting(transport.Script("start the command", StartScript, h.Dir)), Stdin: strings.NewReader(command + "\n")})
+	_, err = h.Conn.Run(ctx, transport.Command{Argv: logout.Outlasting(transport.Script("start the command", StartScript, h.Dir)), Stdin: strings.NewReader(command + "\n"), Login: true})
 	return driver.LastWords(err)
+}
+
+// SignalScript sends the signal $1 to the process group $2, which may have ended. The kill of busybox does not know "--".
+const SignalScript = `kill "-$1" "-$2" 2>/dev/null; :`
+
+// Signal asks the command with a process id to end, or kills it.
+func (h Host) Signal(ctx context.Context, pid int, kill bool) error {
+	return h.Run(ctx, transport.Script("stop the command", SignalScript, map[bool]string{false: "TERM", true: "KILL"}[kill], strconv.Itoa(pid))...)
+}
+
+// InhibitorScript prints the locks of systemd-logind, in the form of busctl. systemctl obeys them only on a terminal.
+const InhibitorScript = `[ ! -d /run/systemd/system ] || busctl call org.freedesktop.login1 /org/freedesktop/login1 org.freedesktop.login1.Manager ListInhibitors 2>/dev/null; :`
+
+// Inhibitors describes the programs that block a shutdown, or returns "".
+func (h Host) Inhibitors(ctx context.Context) (string, error) {
+	out, err := h.read(ctx, transport.Script("look for programs that block a shutdown", InhibitorScript))
+	return ParseInhibitors(string(out)), err
+}
+
+// inhibitor matches what a lock is for, who has it, why, its mode, the user and the process.
+var inhibitor = regexp.MustCompile(strings.Repeat(`"((?:[^"\\]|\\.)*)" `, 4) + `\d+ (\d+)`)
+
+// ParseInhibitors parses the output of [InhibitorScript].
+func ParseInhibitors(out string) string {
+	var all []string
+	for _, m := range inhibitor.FindAllStringSubmatch(out, -1) {
+		if strings.Contains(m[1], "shutdown") && m[4] == "block" {
+			all = append(all, fmt.Sprintf("%s, process %s (%s)", m[2], m[5], m[3]))
+		}
+	}
+	return strings.Join(all, "; ")
 }
 
 // OutputFile returns the file to which the command writes.

@@ -52,3 +52,10 @@ func TestReleasedNote(t *testing.T) {
 		testutil.Contains(t, string(read), strings.Trim(string(testutil.ReadFile(t, file)), "{}\n"))
 	}
 }
+
+func TestParseInhibitors(t *testing.T) {
+	const out = `a(ssssuu) 3 "sleep" "NetworkManager" "wait" "block" 0 5 "shutdown" "Unattended Upgrades" "finish" "delay" 0 6 "shutdown:sleep" "APT" "it \"works\"" "block" 0 77`
+	if got, want := ParseInhibitors(out), `APT, process 77 (it \"works\")`; got != want || ParseInhibitors("a(ssssuu) 0") != "" {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -54,6 +54,7 @@ func Examine(in plan.Inputs) []hostfact.Fault {
 	}
 	changes := ops.Plan(in, job).Hosts()
 	for _, all := range in.Hosts.Machines {
+		e.busy(all)
 		m := e.installed(all)
 		if len(m.Servers) == 0 {
 			continue
@@ -104,6 +105,22 @@ func (e *examination) try(m *gather.Machine, think func()) {
 		f = hostfact.Fault{Kind: hostfact.Skipped, What: "some files on the hosts were not compared with the inventory, because variables that it uses are not set"}
 	}
 	e.faults = append(e.faults, f)
+}
+
+// busy adds that a roll keeps the servers of a machine down.
+func (e *examination) busy(m *gather.Machine) {
+	st := e.Hosts.Unfinished(m)
+	f := hostfact.Fault{Kind: hostfact.Busy, What: "a roll has stopped the server, and its host is about to shut down",
+		Do: "wait until the host is back, and repeat that zkctl restart if it has ended. Or cancel the shutdown, and then start the server", Command: "shutdown -c"}
+	if st.PID != 0 {
+		f.What = "a roll has stopped the server for a command that still runs, and writes to " + e.Hosts.MaintenanceOf(m).OutputFile()
+		f.Do, f.Command = "wait for the command, or end it. If that zkctl restart still runs, it then starts the server; otherwise repeat it", fmt.Sprintf("kill -- -%d", st.PID)
+	}
+	for _, v := range m.Servers {
+		if f.Server = v.Name; st.Busy() {
+			e.faults = append(e.faults, f)
+		}
+	}
 }
 
 // readiness adds why a server would not come back after a restart.

@@ -128,7 +128,7 @@ func (mt maintenance) planTurns(p *plan.Plan) {
 		case mt.isFinished(m):
 			skipped = append(skipped, m.Name)
 		case on[0] == m:
-			visits = append(visits, turn.Visit{Job: mt.job, On: on, Changes: stage.Hosts[i].Changes})
+			visits = append(visits, turn.Visit{Job: mt.job, On: on, Busy: mt.state(m).Busy(), Changes: stage.Hosts[i].Changes})
 		}
 		if others := in.Gate.Neighbours(m); len(others) > 0 && mt.job.Reboot && !mt.isFinished(m) {
 			p.Notes = append(p.Notes, fmt.Sprintf("the reboot of %s also stops a server of ensemble %s, whose quorum is not checked", m.Name,
@@ -157,7 +157,7 @@ func (mt maintenance) planTurns(p *plan.Plan) {
 
 // cost orders the visits: one that was interrupted, those with a server that does not serve, observers, followers, and the leader.
 func (mt maintenance) cost(visit turn.Visit) int {
-	if st := mt.state(visit.On[0]); st.PID != 0 || st.Note.Job != "" && st.Worked(mt.job) {
+	if st := mt.state(visit.On[0]); st.Busy() || st.Note.Job != "" && st.Worked(mt.job) {
 		return 0
 	}
 	costs := lists.Map(visit.Servers(), func(v inventory.Server) int {
