@@ -11,19 +11,24 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 )
 
-// operation matches a command that needs an inventory, after a word that asks to type it.
-var operation = regexp.MustCompile(`(?:\b(?:try:|next:|[Rr]un|[Uu]se|then|with|sudo|and|or)|;) zkctl ` +
-	`(?:install|start|stop|restart|upgrade|rollback|uninstall|remove|replace|rename|migrate|restore|recover|leader move|tls (?:enable|disable|rotate))\b`)
+var (
+	// operation matches a command that needs an inventory.
+	operation = regexp.MustCompile(`\bzkctl (?:install|start|stop|restart|upgrade|rollback|uninstall|remove|replace|rename|migrate|restore|recover|leader move|tls (?:enable|disable|rotate))\b`)
+	// asks matches a text that ends with a request to type a command.
+	asks = regexp.MustCompile(`(?:\b(?:try:|next:|[Rr]un|[Uu]se|then|with|sudo|and|or)|;) $`)
+)
 
 // Complete adds the flags that name the inventory, such as "-i hosts.yaml", to the operations that a text suggests. Operations never
 // take an inventory by themselves. The text must be zkctl's own.
 func Complete(text, flags string) string {
 	var b strings.Builder
 	for at := operation.FindStringIndex(text); at != nil && flags != ""; at = operation.FindStringIndex(text) {
-		b.WriteString(text[:at[1]])
-		if text = text[at[1]:]; !hasInventory(text) {
+		before, rest := text[:at[0]], text[at[1]:]
+		suggested := asks.MatchString(before) || strings.HasSuffix(before, ": ") && (rest == "" || strings.HasPrefix(rest, " --"))
+		if b.WriteString(text[:at[1]]); suggested && !hasInventory(rest) {
 			b.WriteString(" " + flags)
 		}
+		text = rest
 	}
 	return b.String() + text
 }

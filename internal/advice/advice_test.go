@@ -14,6 +14,8 @@ func TestComplete(t *testing.T) {
 		"run zkctl upgrade -i a.yaml again, or zkctl rollback -i a.yaml",
 		"run zkctl rename a b -i FILE, which moves the data",
 		"try: zkctl server rejoin, or zkctl status",
+		"or accept it: zkctl stop -i a.yaml --only zk1",
+		"keep them: zkctl recover chose them",
 		"zkctl recover has given it up",
 		"run zkctl installer",
 	} {

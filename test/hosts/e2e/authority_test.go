@@ -127,7 +127,7 @@ func TestAuthoritiesUnderWriter(t *testing.T) {
 	says(t, d.run(1, "tls disable --yes").Stderr, "remove tls.servers")
 
 	d.edit("# TLS\n", "tls: {managed: true}\n")
-	says(t, d.run(1, "install --yes").Stderr, "only your own authority", "zkctl tls rotate --authority")
+	says(t, d.run(1, "install --yes").Stderr, "only your own authority", "zkctl tls rotate -i ", " --authority")
 	says(t, d.run(0, "tls rotate --authority --yes").Stdout, "next: give all clients")
 	w.use(t, d.clientTLS(t, "hosts-tls/ca.pem", "hosts-tls/next/operator.pem"))
 	d.run(0, "tls rotate --authority --switch --yes")
@@ -162,7 +162,7 @@ func (d *desk) replaceLostAuthority(t *testing.T, w *tlsWriter) {
 	}
 	must(t, os.Remove(d.beside("hosts-tls/ca.key")))
 	must(t, os.CopyFS(d.beside("old"), os.DirFS(d.beside("hosts-tls"))))
-	says(t, d.run(3, "tls status").Stdout, "if it is lost: zkctl tls rotate --authority")
+	says(t, d.run(3, "tls status").Stdout, "if it is lost: zkctl tls rotate -i ", " --authority")
 	says(t, step(1, "--switch"), "there is no new one")
 
 	says(t, step(0, "--only", "zk1"), "next: complete this step on the other hosts")

@@ -182,7 +182,7 @@ func hostAway(t *testing.T, w *world) {
 	r = w.Exits(t, 3, "start", "-i", inv)
 	says(t, r.All(), "start server "+one, away.Name+" could not be reached")
 	r = w.Exits(t, 1, "restart", "-i", inv, "--yes")
-	says(t, r.All(), "it would interrupt the service", "zkctl stop --only "+one+" --only "+two)
+	says(t, r.All(), "it would interrupt the service", "zkctl stop -i ", " --only "+one+" --only "+two)
 	r = w.Exits(t, 1, "install", "-i", inv, "--yes")
 	says(t, r.All(), "to go on without "+away.Name, "--only "+one+" --only "+two)
 	r = w.Exits(t, 3, "install", "-i", inv, "--yes", "--only", one, "--only", two)

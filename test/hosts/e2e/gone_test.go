@@ -28,7 +28,7 @@ func TestLocalRescue(t *testing.T) {
 	says(t, d.run(4, "status").Stdout, "zk2: files-gone (error)", dirs[2], "restart --rescue")
 	says(t, d.run(4, "doctor").Stdout, "zkctl restart -i "+d.file+" --rescue")
 	for _, command := range []string{"stop", "stop --only zk1", "restart", "restart --at-once", "install", "install --start-empty", "uninstall"} {
-		says(t, d.run(1, command+" --yes").Stderr, "only in memory", "zkctl restart --rescue")
+		says(t, d.run(1, command+" --yes").Stderr, "only in memory", "zkctl restart -i ", " --rescue")
 	}
 	other := anotherBuild(t)
 	says(t, d.run(1, "upgrade --binary "+other+" --yes").Stderr, "only in memory")

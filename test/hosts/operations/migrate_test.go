@@ -179,7 +179,7 @@ func (s *scene) breakNewServer(t *testing.T, command string, r *rand.Rand) {
 	harness.Exec(t, h, `mv "$1.whole" "$1"`, program)
 }
 
-var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) --only (h\d)`)
+var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) -i \S+ --only (h\d)`)
 
 // revive follows the advice of migrate for an Apache server that a full disk has ended, or that has stopped logging. It returns
 // false if the output has no such advice.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -121,7 +122,7 @@ func (w *world) standIn(c *cluster) {
 var namesSecrets = regexp.MustCompile(`hosts-(secrets|tls)`)
 
 // addsAuthority matches the advice for a repair without the key of the authority.
-var addsAuthority = regexp.MustCompile(`zkctl tls rotate --authority --only \S+`)
+var addsAuthority = regexp.MustCompile(`zkctl tls rotate -i \S+ --authority --only \S+`)
 
 // checkSecrets checks that a repair has not failed for lack of secrets, and that no command has brought a password back.
 func (w *world) checkSecrets(cmd command, r result) {
@@ -133,7 +134,7 @@ func (w *world) checkSecrets(cmd command, r result) {
 	}
 	if step := addsAuthority.FindString(r.text); w.secrets.missing && r.outcome == refused && step != "" {
 		// A new host needs a certificate. The step is only planned, because the other operator would need its result.
-		if planned := w.run(step + " --dry-run -i " + w.save(cmd.c, cmd.c.current())); planned.Code != 0 {
+		if planned := w.run("zkctl tls rotate " + step[strings.Index(step, "--authority"):] + " --dry-run -i " + w.save(cmd.c, cmd.c.current())); planned.Code != 0 {
 			w.complain("zkctl refuses the way to a certificate that it has advised")
 		}
 	} else if w.secrets.missing && verb(cmd.line) != "install" && r.outcome != done && namesSecrets.MatchString(r.text) {

@@ -117,6 +117,9 @@ func (w *watch) admit(ctx context.Context) error {
 	return w.err()
 }
 
+// Outage returns an error if the others have lost their quorum during the present turn.
+func (r *Roll) Outage() error { return r.watch.err() }
+
 // UntilOutage returns a context that also ends if the others lose their quorum during the present turn. It is for long work that can be
 // given up.
 func (r *Roll) UntilOutage(ctx context.Context) (_ context.Context, release func()) {

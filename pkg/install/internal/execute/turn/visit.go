@@ -135,7 +135,7 @@ func (v *visit) finish(ctx context.Context) error {
 	for _, st := range v.starts {
 		v.Done(st.Server, st.What())
 	}
-	if !v.Ends {
+	if !v.Ends || v.Outage() != nil { // the run fails then, and its repetition must not begin anew
 		return nil
 	}
 	for _, m := range append(lists.Filter(v.Hosts.Machines, func(m *gather.Machine) bool { return m != v.On[0] }), v.On[0]) {

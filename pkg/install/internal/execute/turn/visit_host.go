@@ -203,10 +203,13 @@ func (v *visit) readState(ctx context.Context, wanted func() bool) error {
 	if err != nil {
 		return err
 	}
-	if v.state = state; !wanted() {
-		return errors.New("it still has the same boot id")
+	switch v.state = state; {
+	case wanted():
+		return nil
+	case state.GoesDown:
+		return errors.New("its shutdown is still pending; shutdown -c cancels one that is scheduled")
 	}
-	return nil
+	return errors.New("it still has the same boot id")
 }
 
 // redial replaces the connection to a machine.
