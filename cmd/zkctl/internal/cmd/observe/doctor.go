@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -321,23 +322,19 @@ func writeFindings(w io.Writer, to ui.Screen, r DoctorReport, none string) error
 	return err
 }
 
-// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns. The beginning of a command stays in
-// one line with its inventory, and with the word before it.
+// quotedCommand matches a command of zkctl with its flags, and the word before it.
+var quotedCommand = regexp.MustCompile(`(?:\S+ )?zkctl(?:(?: [\w.]+){1,3}(?: -\S+(?: [^-\s(]\S*)?)+| \S+)`)
+
+// WriteParagraph prints a text with an indent of two, in lines of at most 80 columns. A command stays in one line, so that it can be copied.
 func WriteParagraph(w io.Writer, label, text string) {
 	if text == "" {
 		return
 	}
 	const width = 78
 	line := label
-	var words []string
-	for _, word := range shellquote.Fields(text) {
-		if n := len(words) - 1; n >= 0 && (word == "zkctl" || word == "-i" || strings.HasSuffix(words[n], " -i") || strings.HasSuffix(words[n], " zkctl")) {
-			words[n] += " " + word
-		} else {
-			words = append(words, word)
-		}
-	}
-	for i, word := range words {
+	text = quotedCommand.ReplaceAllStringFunc(text, func(command string) string { return strings.ReplaceAll(command, " ", "\x00") })
+	for i, word := range shellquote.Fields(text) {
+		word = strings.ReplaceAll(word, "\x00", " ")
 		if i > 0 && len(line)+1+len(word) > width {
 			fmt.Fprintf(w, "  %s\n", line)
 			line = "  " + word

@@ -227,7 +227,7 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 					return err
 				}
 				if o.Output == ui.OutputTable {
-					err = writeTLS(env.Stdout, ui.ScreenOf(env), report.TLS)
+					err = writeTLS(env.Stdout, ui.ScreenOf(o.Env), report.TLS)
 				}
 				if err == nil && len(report.TLS.Warnings) > 0 {
 					err = cmdutil.ExitError(cmdutil.ExitDegraded)
