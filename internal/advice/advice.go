@@ -12,14 +12,14 @@ import (
 )
 
 var (
-	// operation matches a command that needs an inventory.
-	operation = regexp.MustCompile(`\bzkctl (?:install|start|stop|restart|upgrade|rollback|uninstall|remove|replace|rename|migrate|restore|recover|leader move|tls (?:enable|disable|rotate))\b`)
+	// operation matches a command that needs an inventory, or that finds only hosts.yaml by itself.
+	operation = regexp.MustCompile(`\bzkctl (?:doctor|status|install|start|stop|restart|upgrade|rollback|uninstall|remove|replace|rename|migrate|restore|recover|leader move|tls (?:enable|disable|rotate))\b`)
 	// asks matches a text that ends with a request to type a command.
 	asks = regexp.MustCompile(`(?:\b(?:try:|next:|[Rr]un|[Uu]se|then|with|sudo|and|or)|;) $`)
 )
 
-// Complete adds the flags that name the inventory, such as "-i hosts.yaml", to the operations that a text suggests. Operations never
-// take an inventory by themselves. The text must be zkctl's own.
+// Complete adds the flags that name the inventory, such as "-i hosts.yaml", to the operations that a text suggests.
+// The text must be zkctl's own.
 func Complete(text, flags string) string {
 	var b strings.Builder
 	for at := operation.FindStringIndex(text); at != nil && flags != ""; at = operation.FindStringIndex(text) {
@@ -33,13 +33,13 @@ func Complete(text, flags string) string {
 	return b.String() + text
 }
 
-// hasInventory reports whether -i follows in the same command.
+// hasInventory reports whether -i or --servers follows in the same command.
 func hasInventory(rest string) bool {
 	rest, _, _ = strings.Cut(rest, "zkctl ")
 	if end := strings.IndexAny(rest, ",;\n"); end >= 0 {
 		rest = rest[:end]
 	}
-	return strings.Contains(rest+" ", " -i ")
+	return strings.Contains(rest+" ", " -i ") || strings.Contains(rest, " --servers ")
 }
 
 // Shell returns how a command is run as root on the host of a server, such as "ssh zk3 sudo". It is "" if that needs nothing. sudo

@@ -123,9 +123,9 @@ func (s *Session) ApplyLeader(ctx context.Context, move LeaderMove) (Result, str
 	})
 	switch {
 	case err != nil && leader == "":
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status -i, and the servers' logs (" + s.hosts.LogFiles() + ")"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("no server leads: %w", err), Do: "zkctl status, and the servers' logs (" + s.hosts.LogFiles() + ")"}
 	case err != nil:
-		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("%s leads, but not all servers follow it yet: %w", leader, err), Do: "zkctl status -i"}
+		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("%s leads, but not all servers follow it yet: %w", leader, err), Do: "zkctl status"}
 	case leader != move.To:
 		err = &problem.Problem{Op: "move the leader to", On: move.To, Err: fmt.Errorf("the servers elected %s instead", leader), Do: "see " + s.hosts.LogFiles() + ", then try again"}
 	}

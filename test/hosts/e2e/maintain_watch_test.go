@@ -50,7 +50,7 @@ func voterDiesAfter(line string) func(*testing.T, *world) {
 
 func commandHangs(t *testing.T, w *world) {
 	inv := w.leading(t)
-	cmd := w.until(t, `\| begun`, "restart", "-i", inv, "--yes", "--run-timeout", "15s", "--run", "trap '' TERM; echo begun; sleep 1000")
+	cmd := w.until(t, `\| begun`, "restart", "-i", inv, "--yes", "--run-timeout", "15s", "--run", "(trap '' TERM; sleep 1000) & echo begun; sleep 1000")
 	out := w.Exits(t, 3, "doctor", "-i", inv).All()
 	says(t, out, "still runs", "kill -- -")
 	saysNot(t, out, "zkctl start")
@@ -125,7 +125,9 @@ func reservedTurn(t *testing.T, w *world) {
 	}
 	first, other := hosts[slices.Index(codes, 0)], hosts[slices.Index(codes, 3)]
 	says(t, w.Exits(t, 3, "status", "-i", inv, "--may-stop", other).Stdout, "the turn is reserved for "+first+" until")
-	w.OK(t, "status", "-i", inv, "--may-stop", first, "--reserve", "1h")
+	addresses := strings.Join(lists.Map(w.Servers, func(h *testbed.Host) string { return h.Addr.String() }), ",")
+	w.Exits(t, 3, "status", "--servers", addresses, "--may-stop", w.Servers[slices.Index(hosts, other)].Addr.String())
+	w.OK(t, "status", "--servers", addresses, "--may-stop", w.Servers[slices.Index(hosts, first)].Addr.String(), "--reserve", "1h")
 	w.OK(t, "status", "-i", inv, "--release", first)
 	w.OK(t, "status", "-i", inv, "--may-stop", other, "--reserve", "2s")
 	w.awaitExit(t, 0, "status", "-i", inv, "--may-stop", first)

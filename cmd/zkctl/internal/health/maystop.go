@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -73,7 +74,18 @@ func onMachineOf(targets []target.Target, name string) ([]string, error) {
 // A Reservation says that a server may be down until some time.
 type Reservation struct {
 	Server string    `json:"server"`
+	ID     int       `json:"id,omitempty"` // absent if it is unknown
 	Until  time.Time `json:"until"`
+}
+
+// Reserve returns a reservation for a server.
+func (s *Survey) Reserve(server string, until time.Time) Reservation {
+	return Reservation{server, lists.First(s.Facts.Servers, func(o doctor.Server) bool { return o.Name == server }).ID, until.UTC()}
+}
+
+// NameOf returns the name that this survey has for a reserved server, or "". Another tool may have spelled it differently.
+func (s *Survey) NameOf(r Reservation) string {
+	return lists.First(s.Facts.Servers, func(o doctor.Server) bool { return r.ID > 0 && o.ID == r.ID || o.Name == r.Server }).Name
 }
 
 // MayStop says whether the ensemble goes on serving without some servers, and without the reserved ones. The error has the exit status for a no.
@@ -98,7 +110,9 @@ func (s *Survey) MayStop(servers []string, reserved []Reservation) (*StopReport,
 	return r, cmdutil.ExitError(status)
 }
 
+// sparesWith reports whether the ensemble can do without the reserved servers, too. It cannot if one of them is unknown.
 func (s *Survey) sparesWith(servers []string, reserved []Reservation) bool {
-	spared, _ := s.Facts.Spares(s.Findings, slices.Concat(servers, lists.Map(reserved, func(r Reservation) string { return r.Server })))
-	return spared
+	names := lists.Map(reserved, s.NameOf)
+	spared, _ := s.Facts.Spares(s.Findings, slices.Concat(servers, names))
+	return spared && !slices.Contains(names, "")
 }

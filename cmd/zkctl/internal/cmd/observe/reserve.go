@@ -38,29 +38,29 @@ func readLedger(ctx context.Context, c *client.Client) (*Ledger, error) {
 	if errors.Is(err, client.ErrNoNode) {
 		return l, nil
 	}
-	if err == nil {
-		err = json.Unmarshal(data, l)
-	}
 	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", reservedPath, err)
+		return nil, err
+	}
+	if json.Unmarshal(data, l) != nil {
+		return nil, fmt.Errorf("%s has no reservations of zkctl; delete it with zkctl znode delete", reservedPath)
 	}
 	l.version, l.Reserved = stat.Version, lists.Filter(l.Reserved, func(r health.Reservation) bool { return r.Until.After(time.Now()) })
 	return l, nil
 }
 
 // without returns the reservations of other servers.
-func (l *Ledger) without(servers []string) []health.Reservation {
-	return lists.Filter(l.Reserved, func(r health.Reservation) bool { return !slices.Contains(servers, r.Server) })
+func (l *Ledger) without(s *health.Survey, servers []string) []health.Reservation {
+	return lists.Filter(l.Reserved, func(r health.Reservation) bool { return !slices.Contains(servers, s.NameOf(r)) })
 }
 
 // errOvertaken means that the reservations have changed since they were read.
 var errOvertaken = errors.New("another reservation came first")
 
 // write gives some servers a reservation of this length, or removes theirs if it is 0.
-func (l *Ledger) write(ctx context.Context, servers []string, length time.Duration) error {
-	l.Format, l.Reserved = 1, l.without(servers)
+func (l *Ledger) write(ctx context.Context, s *health.Survey, servers []string, length time.Duration) error {
+	l.Format, l.Reserved = 1, l.without(s, servers)
 	for _, name := range lists.Filter(servers, func(string) bool { return length > 0 }) {
-		l.Reserved = append(l.Reserved, health.Reservation{Server: name, Until: time.Now().Add(length).UTC()})
+		l.Reserved = append(l.Reserved, s.Reserve(name, time.Now().Add(length)))
 	}
 	data, err := json.Marshal(l)
 	switch {
@@ -94,6 +94,9 @@ func (o *statusOptions) withLedger(ctx context.Context, do func(context.Context,
 		}
 		cancel()
 	}
+	if errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrLoginRequired) {
+		err = fmt.Errorf("%w; name a file with credentials with --auth-file", err)
+	}
 	return err
 }
 
@@ -105,10 +108,10 @@ func (o *statusOptions) decide(ctx context.Context, s *health.Survey, survey fun
 		return report, exit
 	}
 	err := o.withLedger(ctx, func(ctx context.Context, l *Ledger) error {
-		if report, exit = survey(ctx).MayStop(servers, l.without(servers)); exit != nil || o.reserve == 0 {
+		if report, exit = survey(ctx).MayStop(servers, l.without(s, servers)); exit != nil || o.reserve == 0 {
 			return nil
 		}
-		return l.write(ctx, servers, o.reserve)
+		return l.write(ctx, s, servers, o.reserve)
 	})
 	switch {
 	case err != nil && o.reserve > 0:
@@ -123,11 +126,11 @@ func (o *statusOptions) decide(ctx context.Context, s *health.Survey, survey fun
 }
 
 // releaseTurn ends the reservations of --release, and returns a line that says so.
-func (o *statusOptions) releaseTurn(ctx context.Context, chosen target.Selection) (string, error) {
+func (o *statusOptions) releaseTurn(ctx context.Context, s *health.Survey, chosen target.Selection) (string, error) {
 	servers, err := health.OnMachinesOf(chosen.Targets, withCommas(o.release))
 	if err != nil || servers == nil {
 		return "", err
 	}
-	err = o.withLedger(ctx, func(ctx context.Context, l *Ledger) error { return l.write(ctx, servers, 0) })
+	err = o.withLedger(ctx, func(ctx context.Context, l *Ledger) error { return l.write(ctx, s, servers, 0) })
 	return "no turn is reserved for " + humanize.List(servers) + " any more", err
 }

@@ -79,13 +79,13 @@ func (o *statusOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	last, err := o.releaseTurn(ctx, chosen)
-	if err != nil {
-		return err
-	}
 	s := survey(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	last, err := o.releaseTurn(ctx, s, chosen)
+	if err != nil {
+		return err
 	}
 	report, exit := s.Report(), s.Exit()
 	if stopping != nil {

@@ -20,8 +20,9 @@ type world struct {
 	fails   string // the action that fails
 	did     []string
 
-	kills string                    // the action during which zk3 dies
-	look  func([]fourletter.Status) // of the present watch; may be nil
+	inPlace func(context.Context) (bool, error) // of each step; may be nil
+	kills   string                              // the action during which zk3 dies
+	look    func([]fourletter.Status)           // of the present watch; may be nil
 }
 
 func (w *world) act(what string) error {
@@ -108,7 +109,7 @@ func (w *world) restart(ctx context.Context, e Ensemble) (err error) {
 	var turns []*Turn
 	for i, name := range []string{"zk1", "zk2", "zk3"} {
 		v := inventory.Server{Name: name, ID: i + 1, Role: inventory.Participant}
-		t := r.Turn(&Step{Server: v, Restart: true, Installed: true, Voters: []int{1, 2, 3}, Progress: new(Progress),
+		t := r.Turn(&Step{Server: v, Restart: true, Installed: true, InPlace: w.inPlace, Voters: []int{1, 2, 3}, Progress: new(Progress),
 			From: fake{w: w, server: name, kind: "old"}, To: fake{w: w, server: name, kind: "new"}, Change: fake{w: w, server: name}}, ByRole)
 		t.Done = func(e error) { err = errors.Join(err, e) }
 		w.servers, turns = append(w.servers, v), append(turns, t)
@@ -157,6 +158,15 @@ func TestOutageEndsTheRoll(t *testing.T) {
 		if got := strings.Join(w.did, ", "); got != want || w.down["zk2"] || !errors.Is(err, ErrOutage) || !strings.Contains(err.Error(), "zk3 does not answer") {
 			t.Errorf("during %s:\n got %s: %v\nwant %s", kills, got, err, want)
 		}
+	}
+}
+
+// A restart in place fails, because zk3 has just died.
+func TestNoStopInPlaceOfRestartInPlace(t *testing.T) {
+	w := &world{down: make(map[string]bool), kills: "in place"}
+	w.inPlace = func(context.Context) (bool, error) { return false, w.act("in place") }
+	if err := w.restart(t.Context(), w); !errors.Is(err, ErrOutage) || slices.Contains(w.did, "stop old zk2") {
+		t.Errorf("%q: %v", w.did, err)
 	}
 }
 

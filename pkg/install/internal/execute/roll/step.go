@@ -114,6 +114,11 @@ func (r *Roll) replace(ctx context.Context, st *Step) error {
 			st.Progress.Stopped, st.Progress.Started = true, true
 			return err
 		}
+		if answers(r.Ensemble.Status(ctx, st.Server)) { // the loss of another server may have been the reason
+			if err := r.watch.admit(ctx); err != nil {
+				return err
+			}
+		}
 	}
 	if err := st.From.Stop(ctx); err != nil {
 		return err

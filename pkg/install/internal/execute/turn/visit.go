@@ -52,7 +52,7 @@ type visit struct {
 	starts []plan.Start
 
 	state   maintain.State
-	signals int      // that the command has got
+	expired bool     // the time of the command is over
 	mounts  []string // of the data directories, before the servers were stopped
 	stopped bool     // the servers are down or being stopped, and their start has not begun
 	busy    bool     // the command may run, or the host may go down, so no server must be started

@@ -21,10 +21,9 @@ import (
 )
 
 const (
-	followEvery  = 250 * time.Millisecond // the output of a command is read
-	redialEvery  = time.Second            // a host that reboots is tried
-	killPatience = 10 * time.Second       // between the signals for a command whose time is over
-	longestLine  = 16 << 10               // of a command's output; a longer one is shown in parts
+	followEvery = 250 * time.Millisecond // the output of a command is read
+	redialEvery = time.Second            // a host that reboots is tried
+	longestLine = 16 << 10               // of a command's output; a longer one is shown in parts
 )
 
 // runCommand starts the operator's command unless it runs, and shows its output until it ends.
@@ -48,8 +47,8 @@ func (v *visit) runCommand(ctx context.Context) error {
 		return fail(fmt.Errorf("%w; the command goes on there, and ZooKeeper stays stopped", err), do)
 	}
 	switch v.busy = v.state.GoesDown; {
-	case v.signals > 0 && v.state.Status != 0:
-		return fail(fmt.Errorf("it had not ended after %s, and was stopped", humanize.Duration(v.Job.RunTimeout)),
+	case v.expired && v.state.Status != 0:
+		return fail(fmt.Errorf("it had not ended after %s, so its process group was stopped", humanize.Duration(v.Job.RunTimeout)),
 			"see "+v.host.OutputFile()+" there, and repair what it has left half done. A slow one needs a longer --run-timeout")
 	case v.state.Status > 0:
 		return fail(fmt.Errorf("it ended with exit status %d", v.state.Status), "read its output above, or in "+v.host.OutputFile()+" there. The next run repeats it on this host")
@@ -96,8 +95,8 @@ func (v *visit) follow(ctx context.Context) error {
 			}
 		case len(out) == 0 && state.PID == 0:
 			return nil
-		case state.PID != 0 && time.Since(began) > v.Job.RunTimeout+time.Duration(v.signals)*killPatience:
-			if err := v.signal(ctx); err != nil {
+		case state.PID != 0 && time.Since(began) > v.Job.RunTimeout:
+			if err := v.endCommand(ctx); err != nil {
 				return err
 			}
 		case len(out) == 0:
@@ -109,12 +108,13 @@ func (v *visit) follow(ctx context.Context) error {
 	}
 }
 
-// signal asks the command to end, and kills it the second time.
-func (v *visit) signal(ctx context.Context) error {
-	if v.signals++; v.signals > 2 {
+// endCommand stops a command whose time is over.
+func (v *visit) endCommand(ctx context.Context) error {
+	if v.expired {
 		return fmt.Errorf("it has not ended after %s, and cannot be killed", humanize.Duration(v.Job.RunTimeout))
 	}
-	return v.host.Signal(ctx, v.state.PID, v.signals > 1)
+	v.expired = true
+	return v.host.EndCommand(ctx, v.state.PID)
 }
 
 // awaitInhibitors waits while a program blocks the shutdown of a host that has yet to reboot.

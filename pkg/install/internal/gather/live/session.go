@@ -26,7 +26,7 @@ import (
 
 const (
 	ConfigNode    = "/zookeeper/config"
-	StartAdvice   = "zkctl status -i shows which servers do not serve, and zkctl start starts them; if a majority is lost for good, use zkctl recover"
+	StartAdvice   = "zkctl status shows which servers do not serve, and zkctl start starts them; if a majority is lost for good, use zkctl recover"
 	ClientTimeout = 30 * time.Second // for all requests of a client; also its session timeout
 )
 

@@ -184,12 +184,13 @@ func (h Host) Start(ctx context.Context, command string) error {
 	return driver.LastWords(err)
 }
 
-// SignalScript sends the signal $1 to the process group $2, which may have ended. The kill of busybox does not know "--".
-const SignalScript = `kill "-$1" "-$2" 2>/dev/null; :`
+// EndCommandScript asks the process group $1 to end, and kills what is left of it after ten seconds. The kill of busybox does not know "--".
+const EndCommandScript = `exec 2>/dev/null; kill -TERM "-$1" || exit 0; n=0
+while kill -0 "-$1" && [ $((n += 1)) -le 10 ]; do sleep 1; done; kill -KILL "-$1"; sleep 1`
 
-// Signal asks the command with a process id to end, or kills it.
-func (h Host) Signal(ctx context.Context, pid int, kill bool) error {
-	return h.Run(ctx, transport.Script("stop the command", SignalScript, map[bool]string{false: "TERM", true: "KILL"}[kill], strconv.Itoa(pid))...)
+// EndCommand stops the command with a process id.
+func (h Host) EndCommand(ctx context.Context, pid int) error {
+	return h.Run(ctx, transport.Script("stop the command", EndCommandScript, strconv.Itoa(pid))...)
 }
 
 // InhibitorScript prints the locks of systemd-logind, in the form of busctl. systemctl obeys them only on a terminal.
