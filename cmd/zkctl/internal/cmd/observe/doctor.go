@@ -325,6 +325,17 @@ func writeFindings(w io.Writer, to ui.Screen, r DoctorReport, none string) error
 // quotedCommand matches a command of zkctl with its flags, and the word before it.
 var quotedCommand = regexp.MustCompile(`(?:\S+ )?zkctl(?:(?: [\w.]+){1,3}(?: -\S+(?: [^-\s(]\S*)?)+| \S+)`)
 
+// unbreakable splits a text where a line may end: between words, but neither in quotes nor in a command.
+func unbreakable(text string) (parts []string) {
+	join := func(s string) string { return strings.ReplaceAll(s, " ", "_") }
+	words := shellquote.Fields(text)
+	text = strings.Join(words, " ")
+	for part := range strings.SplitSeq(quotedCommand.ReplaceAllStringFunc(strings.Join(lists.Map(words, join), " "), join), " ") {
+		parts, text = append(parts, text[:len(part)]), text[min(len(part)+1, len(text)):]
+	}
+	return parts
+}
+
 // WriteParagraph prints a text with an indent of two, in lines of at most 80 columns. A command stays in one line, so that it can be copied.
 func WriteParagraph(w io.Writer, label, text string) {
 	if text == "" {
@@ -332,9 +343,7 @@ func WriteParagraph(w io.Writer, label, text string) {
 	}
 	const width = 78
 	line := label
-	text = quotedCommand.ReplaceAllStringFunc(text, func(command string) string { return strings.ReplaceAll(command, " ", "\x00") })
-	for i, word := range shellquote.Fields(text) {
-		word = strings.ReplaceAll(word, "\x00", " ")
+	for i, word := range unbreakable(text) {
 		if i > 0 && len(line)+1+len(word) > width {
 			fmt.Fprintf(w, "  %s\n", line)
 			line = "  " + word
