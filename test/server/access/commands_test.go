@@ -42,6 +42,7 @@ func commands() map[string]command {
 		"doctor":   {args: "--security", status: 3},
 		"bench":    {args: "set --path DIR/bench --duration 1s --rate 50 --warmup 1ms --connections 1 --keys 1", who: appOwner, denial: "not authorized"},
 		"ping":     {args: "--path DIR --count 1", who: appOwner, denial: "not authorized"},
+		"status":   {elsewhere: "test/hosts/e2e"}, // only reservations need a login, and their znode has the ACL of /zookeeper
 		// It runs its command also while it cannot register.
 		"register": {args: "DIR/members -- sleep SECONDS", who: appOwner, denial: "is not listed now"},
 
