@@ -13,6 +13,7 @@ type change struct {
 	zxid     int64 // of the proposal with the change
 	path     string
 	deleted  bool
+	outdated bool // changes.byPath has a later change of the znode
 	stored   tree.Persisted
 	data     []byte
 	borrowed bool // data is in the memory of the batch
@@ -33,7 +34,7 @@ type changes struct {
 	order       []*change // oldest first
 	orderMemory backing.Array[*change]
 	replaced    []*change // for each change since the last mark, the value that it replaced in byPath
-	unused      []*change // memory for edit
+	unused      []*change // memory for newChange
 	digest      uint64    // of the whole future tree
 	digester    tree.Digester
 	// grown is the sum of the growth of all changes, grownApplied that of the applied ones.
@@ -47,7 +48,7 @@ const keepChanges = 10000
 func (c *changes) dropApplied(applied int64) int {
 	n := 0
 	for n < len(c.order) && c.order[n].zxid <= applied {
-		if o := c.order[n]; c.byPath[o.path] == o {
+		if o := c.order[n]; !o.outdated {
 			delete(c.byPath, o.path)
 		}
 		c.grownApplied = c.order[n].grown
@@ -101,19 +102,28 @@ func (c *changes) put(zxid int64, was, now *change) {
 		now.digest = c.digester.Of(now.path, now.data, now.stored)
 		c.digest += now.digest
 	}
-	c.replaced = append(c.replaced, c.byPath[now.path])
-	c.byPath[now.path] = now
+	replaced := c.byPath[now.path]
+	if replaced != nil {
+		replaced.outdated = true
+	}
+	c.replaced = append(c.replaced, replaced)
+	c.byPath[now.path], now.outdated = now, false
 	c.order = c.orderMemory.Append(c.order, now)
+}
+
+// newChange returns a zero change, in the memory of an applied one if possible.
+func (c *changes) newChange() (ch *change) {
+	n := len(c.unused) - 1
+	if n < 0 {
+		return new(change)
+	}
+	ch, c.unused[n], c.unused = c.unused[n], nil, c.unused[:n]
+	return ch
 }
 
 // edit records a copy of was that f has modified.
 func (c *changes) edit(zxid int64, was *change, f func(*change)) *change {
-	var now *change
-	if n := len(c.unused) - 1; n >= 0 {
-		now, c.unused[n], c.unused = c.unused[n], nil, c.unused[:n]
-	} else {
-		now = new(change)
-	}
+	now := c.newChange()
 	*now = *was
 	f(now)
 	c.put(zxid, was, now)
@@ -138,7 +148,7 @@ func (c *changes) undo(m mark) {
 	for i := len(c.order) - 1; i >= m.n; i-- {
 		path := c.order[i].path
 		if was := c.replaced[i-m.n]; was != nil {
-			c.byPath[path] = was
+			c.byPath[path], was.outdated = was, false
 		} else {
 			delete(c.byPath, path)
 		}

@@ -62,7 +62,7 @@ func (c *changes) ephemerals(session int64, kinds tree.Options) []string {
 		}
 	}
 	for _, ch := range c.order {
-		if !ch.deleted && ch.owner() == session && c.byPath[ch.path] == ch {
+		if !ch.deleted && ch.owner() == session && !ch.outdated {
 			paths = append(paths, ch.path)
 		}
 	}

@@ -127,9 +127,11 @@ func (p *preparer) add(up *change, path string, acl []proto.ACL, r *proto.Create
 	case m.ttl:
 		owner, _ = tree.TTLOwner(r.TTL) // checkTTL has checked the range
 	}
-	p.changes.put(t.Zxid, nil, &change{path: path, data: r.Data, acl: acl, stored: tree.Persisted{
+	created := p.changes.newChange()
+	*created = change{path: path, data: r.Data, acl: acl, stored: tree.Persisted{
 		Czxid: t.Zxid, Mzxid: t.Zxid, Pzxid: t.Zxid, Ctime: t.Time, Mtime: t.Time, Owner: owner,
-	}})
+	}}
+	p.changes.put(t.Zxid, nil, created)
 	switch {
 	case m.container:
 		t.Type = proto.OpCreateContainer
@@ -138,5 +140,10 @@ func (p *preparer) add(up *change, path string, acl []proto.ACL, r *proto.Create
 	case t.Type == proto.OpCreateContainer || t.Type == proto.OpCreateTTL:
 		t.Type = proto.OpCreate2
 	}
-	return &txn.Create{Path: path, Data: r.Data, ACL: acl, Ephemeral: m.ephemeral, ParentCVersion: cversion, TTL: r.TTL}
+	body := &p.lastCreate
+	if t != &p.last { // a part of a multi
+		body = new(txn.Create)
+	}
+	*body = txn.Create{Path: path, Data: r.Data, ACL: acl, Ephemeral: m.ephemeral, ParentCVersion: cversion, TTL: r.TTL}
+	return body
 }

@@ -57,6 +57,7 @@ type preparer struct {
 	last       txn.Txn
 	lastDigest txn.Digest
 	lastSet    txn.SetData
+	lastCreate txn.Create
 }
 
 // errUnreadable means that a request's body cannot be decoded for its operation.

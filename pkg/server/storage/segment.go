@@ -17,6 +17,9 @@ const (
 	// zeroStep is how many zeros are written in advance. The first write to a preallocated block
 	// changes the file system's metadata. Without zeros, each sync would also write the journal.
 	zeroStep = 256 << 10
+	// zeroPiece is the size of each write of these zeros. Linux may cache a write as one large folio,
+	// and each later write and sync of a record would then visit all its blocks.
+	zeroPiece = 32 << 10
 	// zeroMax is the usual length of batches up to which zeros are written in advance. For longer
 	// ones, writing everything twice costs more than the journal.
 	zeroMax = 64 << 10
@@ -237,10 +240,10 @@ func (g *segment) zeroAhead(end int64) error {
 		return nil
 	}
 	if g.zeros == nil {
-		g.zeros = make([]byte, zeroStep)
+		g.zeros = make([]byte, zeroPiece)
 	}
 	for from < to {
-		n, err := g.file.WriteAt(g.zeros[:min(to-from, zeroStep)], from)
+		n, err := g.file.WriteAt(g.zeros[:min(to-from, zeroPiece)], from)
 		if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 			return nil // the records may still fit
 		}

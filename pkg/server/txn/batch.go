@@ -1,5 +1,7 @@
 package txn
 
+import "github.com/zkctl/zkctl/pkg/server/proto"
+
 // A Batch decodes transactions into memory that it uses again. The zero value is ready for use.
 type Batch struct {
 	txns  []*Txn
@@ -8,14 +10,31 @@ type Batch struct {
 
 type batchSlot struct {
 	decoded
-	set SetData
+	bodies frequentBodies
+}
+
+// frequentBodies is the memory for the types of bodies that a Batch does not allocate.
+type frequentBodies struct {
+	set    SetData
+	create Create
+}
+
+// of returns an empty body for op. If f is nil, it allocates all types.
+func (f *frequentBodies) of(op proto.Op) (Body, error) {
+	switch {
+	case f != nil && op == proto.OpSetData:
+		return &f.set, nil
+	case f != nil && (op == proto.OpCreate || op == proto.OpCreate2):
+		return &f.create, nil
+	}
+	return newBody(op)
 }
 
 // Add decodes a transaction like [Decode], and appends it to the batch.
 func (b *Batch) Add(data []byte) error {
 	b.slots = append(b.slots, batchSlot{})
 	slot := &b.slots[len(b.slots)-1]
-	t, err := slot.decode(data, &slot.set)
+	t, err := slot.decode(data, &slot.bodies)
 	if err == nil {
 		b.txns = append(b.txns, t)
 	}
@@ -35,8 +54,11 @@ func (b *Batch) Reset() {
 // Detach returns a copy of t that stays valid after [Batch.Reset].
 func (t *Txn) Detach() *Txn {
 	kept := *t
-	if set, ok := t.Body.(*SetData); ok {
-		kept.Body = new(*set)
+	switch body := t.Body.(type) {
+	case *SetData:
+		kept.Body = new(*body)
+	case *Create:
+		kept.Body = new(*body)
 	}
 	if t.Digest != nil {
 		kept.Digest = new(*t.Digest)

@@ -34,12 +34,18 @@ func TestBatchEqualsDecode(t *testing.T) {
 }
 
 func TestBatchAllocatesOnlyThePath(t *testing.T) {
-	data := (&Txn{Header: Header{Type: proto.OpSetData}, Body: &SetData{Path: "/a"}, Digest: new(Digest)}).Append(nil)
-	var b Batch
-	if n := testing.AllocsPerRun(100, func() {
-		testutil.Must(t, b.Add(data))
-		b.Reset()
-	}); n > 1 {
-		t.Errorf("%v allocations", n)
+	for op, body := range map[proto.Op]Body{
+		proto.OpSetData: &SetData{Path: "/a"},
+		proto.OpCreate:  &Create{Path: "/a"},
+		proto.OpCreate2: &Create{Path: "/a"},
+	} {
+		data := (&Txn{Header: Header{Type: op}, Body: body, Digest: new(Digest)}).Append(nil)
+		var b Batch
+		if n := testing.AllocsPerRun(100, func() {
+			testutil.Must(t, b.Add(data))
+			b.Reset()
+		}); n > 1 {
+			t.Errorf("%v: %v allocations", op, n)
+		}
 	}
 }

@@ -105,18 +105,15 @@ type decoded struct {
 	digest Digest
 }
 
-// decode parses a transaction into m, which must be zero. The body of a setData goes to set, unless
-// that is nil.
-func (m *decoded) decode(b []byte, set *SetData) (*Txn, error) {
+// decode parses a transaction into m, which must be zero. bodies may be nil.
+func (m *decoded) decode(b []byte, bodies *frequentBodies) (*Txn, error) {
 	d, t := jute.NewDecoder(b), &m.txn
 	t.Header.Decode(d)
 	if d.Err() != nil {
 		return nil, fmt.Errorf("transaction header: %w", d.Err())
 	}
 	var err error
-	if t.Type == proto.OpSetData && set != nil {
-		t.Body = set
-	} else if t.Body, err = newBody(t.Type); err != nil {
+	if t.Body, err = bodies.of(t.Type); err != nil {
 		return nil, fmt.Errorf("zxid 0x%x: %w", t.Zxid, err)
 	}
 	decodeBody(t.Body, d, t.Type)
