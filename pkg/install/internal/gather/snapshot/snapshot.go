@@ -169,12 +169,22 @@ func (src *Source) caughtUp(ctx context.Context, zxid uint64) error {
 	var st fourletter.Status
 	err := src.Prober.Until(ctx, src.Prober.Timeout, func() bool {
 		st = src.Prober.Status(ctx, src.Server)
-		return st.State == fourletter.Serving && uint64(st.Zxid) >= zxid
+		return st.State == fourletter.Serving &&
+			(uint64(st.Zxid) >= zxid || uint32(zxid) == 0 && isNewestFollower(st, src.Prober.Statuses(ctx)))
 	})
 	if err != nil {
 		return &problem.Problem{Op: "make a snapshot on", On: src.Server.Name, Err: fmt.Errorf("it is %s and has 0x%x, not 0x%x yet: %w", st.State, uint64(st.Zxid), zxid, err)}
 	}
 	return nil
+}
+
+// isNewestFollower reports whether all servers serve, and no follower has more than st. Before the first write of an epoch,
+// Apache's leader reports the start of that epoch, and its followers their last transaction. The newest of them then
+// has all that the leader has, because a leader serves only after it has synchronized a quorum.
+func isNewestFollower(st fourletter.Status, all []fourletter.Status) bool {
+	return st.Role == fourletter.ModeFollower && !slices.ContainsFunc(all, func(o fourletter.Status) bool {
+		return o.State != fourletter.Serving || o.ReadOnly || o.Role == fourletter.ModeFollower && o.Zxid > st.Zxid
+	})
 }
 
 // readPart prints a part of a file: $3 MiB after the first $2 MiB.

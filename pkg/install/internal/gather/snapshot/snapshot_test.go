@@ -25,3 +25,26 @@ func TestSourceRank(t *testing.T) {
 		}
 	}
 }
+
+func TestNewestFollower(t *testing.T) {
+	serves := func(role string, zxid fourletter.Zxid) fourletter.Status {
+		return fourletter.Status{State: fourletter.Serving, Role: role, Zxid: zxid}
+	}
+	follower := func(zxid fourletter.Zxid) fourletter.Status { return serves(fourletter.ModeFollower, zxid) }
+	for _, tc := range []struct {
+		name          string
+		source, other fourletter.Status
+		want          bool
+	}{
+		{"never written to", follower(0), follower(0), true},
+		{"idle since the election", follower(0x100000009), follower(0x100000009), true},
+		{"follows a former leader", follower(0x100000007), follower(0x100000009), false},
+		{"the other one is silent", follower(0x100000007), fourletter.Status{}, false},
+		{"an observer", serves(fourletter.ModeObserver, 0x100000007), serves(fourletter.ModeObserver, 0x100000007), false},
+	} {
+		all := []fourletter.Status{serves(fourletter.ModeLeader, 0x200000000), tc.source, tc.other}
+		if got := isNewestFollower(tc.source, all); got != tc.want {
+			t.Errorf("%s: %t", tc.name, got)
+		}
+	}
+}
