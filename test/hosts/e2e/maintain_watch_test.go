@@ -131,5 +131,10 @@ func reservedTurn(t *testing.T, w *world) {
 	w.OK(t, "status", "-i", inv, "--release", first)
 	w.OK(t, "status", "-i", inv, "--may-stop", other, "--reserve", "2s")
 	w.awaitExit(t, 0, "status", "-i", inv, "--may-stop", first)
+	for data, advice := range map[string]string{`{"format":2}`: "use a newer one", "junk": "zkctl znode delete"} {
+		w.OK(t, "znode", "set", "-i", inv, "/zookeeper/zkctl-reserved", data)
+		says(t, w.Exits(t, 1, "status", "-i", inv, "--may-stop", first, "--reserve", "1h").All(), advice)
+	}
+	w.OK(t, "znode", "delete", "-i", inv, "/zookeeper/zkctl-reserved")
 	w.Exits(t, 2, "status", "-i", inv, "--reserve", "1h")
 }

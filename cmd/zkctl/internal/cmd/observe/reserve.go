@@ -20,6 +20,8 @@ import (
 // reservedPath is the znode with the reservations. Its version lets only one of two tools that ask at once get a yes.
 const reservedPath = "/zookeeper/zkctl-reserved"
 
+const ledgerFormat = 1
+
 // A Ledger has the reservations that have not expired, as they were read.
 type Ledger struct {
 	Format   int                  `json:"format"`
@@ -44,6 +46,9 @@ func readLedger(ctx context.Context, c *client.Client) (*Ledger, error) {
 	if json.Unmarshal(data, l) != nil {
 		return nil, fmt.Errorf("%s has no reservations of zkctl; delete it with zkctl znode delete", reservedPath)
 	}
+	if l.Format > ledgerFormat {
+		return nil, fmt.Errorf("%s has format %d, which this zkctl cannot read; use a newer one", reservedPath, l.Format)
+	}
 	l.version, l.Reserved = stat.Version, lists.Filter(l.Reserved, func(r health.Reservation) bool { return r.Until.After(time.Now()) })
 	return l, nil
 }
@@ -58,7 +63,7 @@ var errOvertaken = errors.New("another reservation came first")
 
 // write gives some servers a reservation of this length, or removes theirs if it is 0.
 func (l *Ledger) write(ctx context.Context, s *health.Survey, servers []string, length time.Duration) error {
-	l.Format, l.Reserved = 1, l.without(s, servers)
+	l.Format, l.Reserved = ledgerFormat, l.without(s, servers)
 	for _, name := range lists.Filter(servers, func(string) bool { return length > 0 }) {
 		l.Reserved = append(l.Reserved, s.Reserve(name, time.Now().Add(length)))
 	}
