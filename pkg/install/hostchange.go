@@ -38,6 +38,9 @@ func (c *HostChange) Close() error {
 
 // changeTo sets the scope of the changed inventory: see [scope.with].
 func (c *HostChange) changeTo(ctx context.Context, s *Session, inv *inventory.Inventory, only []string, renamed map[string]string) error {
+	if err := s.gate.CheckPin(); err != nil {
+		return err
+	}
 	after, err := s.with(ctx, inv, only, renamed)
 	if after.hosts != nil {
 		c.after = &Session{after}

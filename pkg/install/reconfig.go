@@ -193,7 +193,7 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	if err := s.locks.LockForRun(ctx); err != nil {
 		return Reconfig{}, err
 	}
-	if err := cmp.Or(s.gate.AdmitLocked(ctx, spec.Intent{}), s.hosts.AdmitEngines(ctx, spec.Intent{})); err != nil {
+	if err := cmp.Or(s.gate.AdmitLocked(ctx, spec.Intent{}), s.gate.CheckPin(), s.hosts.AdmitEngines(ctx, spec.Intent{})); err != nil {
 		return Reconfig{}, err
 	}
 	servers, statuses := s.hosts.Servers, s.prober.Statuses(ctx)

@@ -61,8 +61,8 @@ func TestPin(t *testing.T) {
 	w.run(t, 0, "new inventory pull localhost", "version: "+next)
 
 	w.run(t, 0, "new rollback"+yes+"cmp hosts.yaml before.yaml; new plan --exit-code; new rollback"+yes)
-	for _, program := range []string{"old", "new"} { // nobody has committed the new pin
-		w.run(t, 1, program+" install --yes -i upgraded.yaml", "is pinned to version "+old, "--revert")
+	for _, command := range []string{"old install", "new install", "new rename zk1 zk2", "new reconfig"} { // nobody has committed the new pin
+		w.run(t, 1, command+" --yes -i upgraded.yaml", "is pinned to version "+old, "--revert")
 	}
 	w.run(t, 0, "cmp old shop/zkctl; new backup --to . -i upgraded.yaml; new install --yes --revert -i upgraded.yaml; cmp new shop/zkctl")
 	w.run(t, 0, "V="+next+" new rollback --yes -i variable.yaml 2>&1 | tail -n 1; new plan --exit-code", "set version to "+old)

@@ -161,6 +161,18 @@ func (ad *Admission) Compare(j spec.Intent) error {
 	return err
 }
 
+// CheckPin fails if the inventory lacks the version pin that the hosts have recorded. The gate admits such an inventory,
+// because it does harm only in a command that installs the program or records a revision.
+func (ad *Admission) CheckPin() error {
+	u := lists.Last(ad.Undone, func(u record.Undo) bool { return u.Pin != "" })
+	if u.Pin == "" || ad.Opts.Revert {
+		return nil
+	}
+	return &problem.Problem{Op: "check the version",
+		Err: fmt.Errorf("the ensemble is pinned to version %s, but the inventory has %s", u.Pin, cmp.Or(ad.Hosts.Servers[0].Version, "no version")),
+		Do:  "set version: " + u.Pin + " in the inventory; to change the pin on purpose, run zkctl upgrade, or add --revert"}
+}
+
 // Verdict asks the gate, with the facts of the last call of identify.
 func (ad *Admission) Verdict(j spec.Intent) (gate.Pass, error) {
 	if ad.Shared {
