@@ -35,7 +35,7 @@ packages=(
   groff:groff-base
 )
 [ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(clickhouse-server patroni postgresql ufw libpam0g-dev monit runit daemontools jq:jq ansible-core puppet-agent) # applications, a firewall, the build of sudo-rs, supervisors, automation
-[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(podman runc iptables) # the container image
+[ "${ZKCTL_TEST_TIER:-}" != all ] || packages+=(podman runc iptables bsdtar:libarchive-tools) # the container image, the rpm
 [ $# -eq 0 ] || packages=("$@") # those of one target alone
 # A name like javac:default-jdk-headless asks for a command first.
 missing=()

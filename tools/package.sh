@@ -34,7 +34,9 @@ gzip -9n "$share"/man/man1/*
 "$zkctl" completion bash >"$share/bash-completion/completions/zkctl"
 "$zkctl" completion zsh >"$share/zsh/site-functions/_zkctl"
 "$zkctl" completion fish >"$share/fish/vendor_completions.d/zkctl.fish"
-cp -R README.md LICENSE docs "$share/doc/zkctl"
+cp -R README.md CHANGELOG.md SECURITY.md CONTRIBUTING.md LICENSE docs "$share/doc/zkctl"
+# The packages contain no source code, so links to it become plain text.
+sed -Ei 's#\[([^]]+)\]\(\.\./\.\./(cmd|internal|pkg|templates|test|tools)/[^)]*\)#\1#g' "$share"/doc/zkctl/docs/dev/*.md
 cp inventory/*.yaml "$share/doc/zkctl/inventory"
 ln -s LICENSE "$share/doc/zkctl/copyright" # where Debian looks for it
 platforms=()
@@ -52,7 +54,7 @@ wrap() { # FORMAT: the tree of this architecture as one package
     go tool -modfile=tools/nfpm/go.mod nfpm package -f tools/nfpm.yaml -p "$1" -t "$DIST" >/dev/null
 }
 
-archive() { # the tree, with the programs that install needs for Linux hosts (pkg/install/binary.go)
+archive() { # the tree, with the programs that install needs for Linux hosts (pkg/install/internal/spec/binary.go)
   local other
   for other in $ARCHS; do
     [ "linux-$other" != "$system-$arch" ] || continue

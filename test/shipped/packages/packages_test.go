@@ -1,12 +1,11 @@
 // Package packages tests the output of make package: it is reproducible, and
 // the deb can install an ensemble from a host on which nothing else is
-// installed.
+// installed. It also installs an ensemble with the binary from go install.
 package packages
 
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -42,6 +41,7 @@ func TestPackages(t *testing.T) {
 	pack(t, source, dist)
 	t.Run("sums", func(t *testing.T) { checkSums(t, dist) })
 	t.Run("licences", func(t *testing.T) { checkLicenses(t, dist) })
+	t.Run("manual", func(t *testing.T) { checkManual(t, dist) })
 	t.Run("image", func(t *testing.T) { runImage(t, filepath.Join(dist, "zkctl-9.8.7~rc.1-image-"+runtime.GOARCH+".tar")) })
 	t.Run("same bytes from another folder", func(t *testing.T) {
 		t.Parallel() // concurrently with the deb test, which mostly waits for its hosts
@@ -108,7 +108,7 @@ func TestMacArchives(t *testing.T) {
 // copySource copies the files from which packages are built.
 func copySource(t *testing.T, to string) {
 	t.Helper()
-	for _, name := range strings.Fields("Makefile LICENSE README.md go.mod go.sum cmd docs internal inventory pkg templates tools") {
+	for _, name := range strings.Fields("Makefile LICENSE README.md CHANGELOG.md SECURITY.md CONTRIBUTING.md go.mod go.sum cmd docs internal inventory pkg templates tools") {
 		from, to := filepath.Join(source, name), filepath.Join(to, name)
 		info, err := os.Stat(from)
 		must(t, err)
@@ -123,16 +123,15 @@ func copySource(t *testing.T, to string) {
 }
 
 // checkSums checks that SHA256SUMS lists an archive, a deb, an rpm and an image, and that
-// all checksums are correct.
+// sha256sum accepts all checksums.
 func checkSums(t *testing.T, dist string) {
+	check := exec.Command("sha256sum", "--strict", "-c", "SHA256SUMS")
+	check.Dir = dist
+	testutil.Run(t, check)
 	lines := strings.Split(strings.TrimSpace(read(t, dist, "SHA256SUMS")), "\n")
 	kinds := map[string]bool{}
 	for _, line := range lines {
-		sum, name, _ := strings.Cut(line, "  ")
-		if got := fmt.Sprintf("%x", sha256.Sum256([]byte(read(t, dist, name)))); got != sum {
-			t.Errorf("%s has the sum %s, not %s", name, got, sum)
-		}
-		kinds[filepath.Ext(name)] = true
+		kinds[filepath.Ext(line)] = true
 	}
 	files, err := fs.ReadDir(os.DirFS(dist), ".")
 	must(t, err)
@@ -141,26 +140,38 @@ func checkSums(t *testing.T, dist string) {
 	}
 }
 
+// An operator works as root on the first of three new hosts.
+type operator struct {
+	t  *testing.T
+	tb *testbed.Testbed
+}
+
+func newOperator(t *testing.T) operator {
+	return operator{t, harness.Boot(t, testbed.Options{Hosts: 3})}
+}
+
+// run runs a command over SSH.
+func (o operator) run(words ...string) string {
+	o.t.Helper()
+	ctx, cancel := context.WithTimeout(o.t.Context(), 2*time.Minute)
+	defer cancel()
+	return testutil.Run(o.t, o.tb.SSH(ctx, "root", o.tb.Host(0), words...))
+}
+
+func (o operator) put(path, content string) {
+	o.t.Helper()
+	_, err := o.tb.Host(0).ExecInput(o.t.Context(), strings.NewReader(content), "/bin/sh", "-c", `umask 077; mkdir -p "${1%/*}" && cat >"$1"`, "sh", path)
+	must(o.t, err)
+}
+
 // installDeb installs the deb on one host, and from there an ensemble on three
 // hosts.
 func installDeb(t *testing.T, deb string) {
 	_, err := exec.LookPath("dpkg")
 	must(t, err)
-	tb := harness.Boot(t, testbed.Options{Hosts: 3})
-	desk := tb.Host(0)
-	run := func(words ...string) string { // runs words as a user who is logged in on that host
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-		defer cancel()
-		return testutil.Run(t, tb.SSH(ctx, "root", desk, words...))
-	}
-	put := func(path, content string) {
-		t.Helper()
-		_, err := desk.ExecInput(t.Context(), strings.NewReader(content), "/bin/sh", "-c", `umask 077; mkdir -p "${1%/*}" && cat >"$1"`, "sh", path)
-		must(t, err)
-	}
-
-	put("/tmp/zkctl.deb", read(t, deb))
+	o := newOperator(t)
+	run := o.run
+	o.put("/tmp/zkctl.deb", read(t, deb))
 	began := time.Now()
 	run("dpkg", "-i", "/tmp/zkctl.deb")
 	t.Logf("dpkg -i took %v", time.Since(began).Round(time.Millisecond))
@@ -171,8 +182,17 @@ func installDeb(t *testing.T, deb string) {
 	run("test", "-s", "/usr/share/man/man1/zkctl-install.1.gz", "-a", "-s", "/usr/share/bash-completion/completions/zkctl",
 		"-a", "-s", "/usr/share/zsh/vendor-completions/_zkctl", "-a", "-s", "/usr/share/fish/vendor_completions.d/zkctl.fish")
 
-	put("/root/.ssh/id_ed25519", read(t, tb.KeyFile()))
-	put("/root/.ssh/known_hosts", read(t, tb.KnownHosts()))
+	o.installEnsemble("zkctl", "v9.8.7")
+
+	run("dpkg", "-r", "zkctl") // the servers have their own copy of zkctl
+	run("/usr/local/bin/zkctl", "status", "-i", "hosts.yaml")
+}
+
+// installEnsemble installs a server on each host with the given binary, checks their status and version, and writes and reads a znode.
+func (o operator) installEnsemble(zkctl, version string) {
+	t, tb := o.t, o.tb
+	o.put("/root/.ssh/id_ed25519", read(t, tb.KeyFile()))
+	o.put("/root/.ssh/known_hosts", read(t, tb.KnownHosts()))
 	var inventory bytes.Buffer
 	fmt.Fprint(&inventory, "ssh: {user: root}\nconfig: {tickTime: 500}\nhosts:\n")
 	var servers []string
@@ -180,15 +200,12 @@ func installDeb(t *testing.T, deb string) {
 		fmt.Fprintf(&inventory, "  - {name: %s, address: %s}\n", h.Name, h.Addr)
 		servers = append(servers, net.JoinHostPort(h.Addr.String(), "2181"))
 	}
-	put("/root/hosts.yaml", inventory.String())
-	run("zkctl", "install", "-i", "hosts.yaml", "--yes")
-	if got := run("zkctl", "status", "-i", "hosts.yaml"); strings.Count(got, "serving") != 3 || strings.Count(got, "v9.8.7") == 0 {
+	o.put("/root/hosts.yaml", inventory.String())
+	o.run(zkctl, "install", "-i", "hosts.yaml", "--yes")
+	if got := o.run(zkctl, "status", "-i", "hosts.yaml"); strings.Count(got, "serving") != 3 || strings.Count(got, version) == 0 {
 		t.Errorf("the status is\n%s", got)
 	}
 	write(t, tb, servers)
-
-	run("dpkg", "-r", "zkctl") // the servers have their own copy of zkctl
-	run("/usr/local/bin/zkctl", "status", "-i", "hosts.yaml")
 }
 
 // write creates a znode as a client and reads it again.
@@ -196,8 +213,8 @@ func write(t *testing.T, tb *testbed.Testbed, servers []string) {
 	t.Helper()
 	conn := gozk.Client{Timeout: 10 * time.Second, Dialer: hostclient.Dialer(tb, time.Minute)}.Dial(t, servers...)
 	defer conn.Close()
-	gozk.Create(t, conn, "/packages", "from a deb", 0)
-	if got, _, err := conn.Get("/packages"); err != nil || string(got) != "from a deb" {
+	gozk.Create(t, conn, "/packages", "value", 0)
+	if got, _, err := conn.Get("/packages"); err != nil || string(got) != "value" {
 		t.Errorf("read %q, %v", got, err)
 	}
 }
