@@ -32,10 +32,19 @@ const (
 type Options struct {
 	Servers int
 	Launch  func(config string) *exec.Cmd // only its arguments are used
+	Service Service                       // runs instead of ZooKeeper, unless it is nil
 
 	names    bool   // the members are listed by name
 	config   string // more lines for zoo.cfg
 	realDisk bool   // the servers use the machine's disk, and cannot be given a fault
+}
+
+// A Service is another replicated service, which tools/bench compares with ZooKeeper. It needs its own clients: see [Ensemble.Cause].
+type Service interface {
+	// Command returns the command line of the server on node sid, which keeps its data below dir.
+	Command(net *testbed.Switch, sid int, dir string) []string
+	// Leader returns the leader's node, or an error unless all servers serve.
+	Leader(ctx context.Context, net *testbed.Switch) (int, error)
 }
 
 // An Ensemble has servers on the nodes 1, 2, ... of a switch. Its clients are on node 0.
@@ -115,7 +124,12 @@ func (e *Ensemble) run(sid int) error {
 	if err != nil {
 		return err
 	}
-	argv := e.o.Launch(filepath.Join(s.dir, "zoo.cfg")).Args
+	var argv []string
+	if e.o.Service != nil {
+		argv = e.o.Service.Command(e.net, sid, s.dir)
+	} else {
+		argv = e.o.Launch(filepath.Join(s.dir, "zoo.cfg")).Args
+	}
 	if e.o.names {
 		argv = nameserver.Command(s.dir+".resolv", argv...)
 	}
@@ -144,6 +158,9 @@ func (e *Ensemble) Close() (err error) {
 	return errors.Join(err, e.net.Close(), os.RemoveAll(e.dir))
 }
 
+// Network returns the switch that connects the servers and their clients.
+func (e *Ensemble) Network() *testbed.Switch { return e.net }
+
 func (e *Ensemble) addr(sid int) string { return e.net.Node(sid).Addr.String() + ":2181" }
 
 func (e *Ensemble) addrs() []string { return lists.Map(e.without(0), e.addr) }
@@ -170,6 +187,11 @@ type term struct {
 func (e *Ensemble) awaitLeader(ctx context.Context, except int) (leader term, err error) {
 	sids := e.without(except)
 	err = await(ctx, "a leader and its followers", func() bool {
+		if e.o.Service != nil {
+			sid, err := e.o.Service.Leader(ctx, e.net)
+			leader = term{sid: sid}
+			return err == nil
+		}
 		at, epoch, err := hostclient.Leader(ctx, e.net.Node(0), lists.Map(sids, e.addr), answerLimit)
 		leader = term{sids[at], epoch}
 		return err == nil

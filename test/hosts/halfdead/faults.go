@@ -148,35 +148,41 @@ func (e *Ensemble) Inflict(ctx context.Context, f Fault, lasts time.Duration, in
 	if err != nil {
 		return Result{}, err
 	}
-	leader, err := e.awaitLeader(ctx, 0)
+	victim, began, err := e.Cause(ctx, f, lasts, inspect)
 	if err != nil {
-		return Result{}, err
-	}
-	victim, began := leader.sid, time.Now()
-	if f.Follower {
-		victim = victim%len(e.servers) + 1
-	}
-	for _, do := range f.steps {
-		if err := do(ctx, e, victim); err != nil {
-			return Result{}, err
-		}
-	}
-	if f.Outage {
-		began = time.Now()
-	}
-	if err := sleep(ctx, lasts-time.Since(began)); err != nil {
-		return Result{}, err
-	}
-	if inspect != nil {
-		inspect(victim)
-	}
-	if err := e.repair(ctx, victim); err != nil {
 		return Result{}, err
 	}
 	if err := c.settle(ctx); err != nil {
 		return Result{}, err
 	}
 	return c.result(victim, began), nil
+}
+
+// Cause is Inflict without clients. It returns the victim, and the time from which a pause counts.
+func (e *Ensemble) Cause(ctx context.Context, f Fault, lasts time.Duration, inspect func(victim int)) (victim int, began time.Time, err error) {
+	leader, err := e.awaitLeader(ctx, 0)
+	if err != nil {
+		return 0, began, err
+	}
+	victim, began = leader.sid, time.Now()
+	if f.Follower {
+		victim = victim%len(e.servers) + 1
+	}
+	for _, do := range f.steps {
+		if err := do(ctx, e, victim); err != nil {
+			return 0, began, err
+		}
+	}
+	if f.Outage {
+		began = time.Now()
+	}
+	if err := sleep(ctx, lasts-time.Since(began)); err != nil {
+		return 0, began, err
+	}
+	if inspect != nil {
+		inspect(victim)
+	}
+	return victim, began, e.repair(ctx, victim)
 }
 
 func (e *Ensemble) repair(ctx context.Context, victim int) error {
