@@ -1,11 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,9 +32,25 @@ func (s *suite) measureFaults(ctx context.Context) error {
 		s.progress("faults are not measured: %v", err)
 		return nil
 	}
+	type kind struct {
+		name  string
+		cells func(context.Context, halfdead.Fault) (string, error)
+	}
+	var kinds []kind
+	head := "| fault |"
+	method := fmt.Sprintf(faultMethod, faultsAtOnce, faultLasts.Seconds(), halfdead.WriteSize, halfdead.WriteEvery.Milliseconds(), halfdead.SessionTimeout.Seconds())
+	for _, l := range s.launchers {
+		kinds = append(kinds, kind{l.name, l.launch.faultCells})
+		head += " pause of writes, " + l.name + " | sessions lost |"
+	}
+	if s.o.etcd != "" {
+		kinds = append(kinds, kind{"etcd", etcdBinary(s.o.etcd).faultCells})
+		head += " pause of writes, etcd |"
+		method += fmt.Sprintf(etcdFaultMethod, s.figures.Origin.Etcd, etcdResend.Milliseconds())
+	}
 	faults := shownFaults()
-	cells, errs := make([][2]string, len(faults)), make([]error, len(faults))
-	for column, l := range s.launchers { // one kind at a time, because JVMs that start slow down the others
+	cells, errs := make([][]string, len(faults)), make([]error, len(faults))
+	for _, l := range kinds { // one kind at a time, because JVMs that start slow down the others
 		var running sync.WaitGroup
 		slots := make(chan struct{}, faultsAtOnce)
 		for i, f := range faults {
@@ -42,9 +58,11 @@ func (s *suite) measureFaults(ctx context.Context) error {
 			s.progress("%s: %s", l.name, f.Text)
 			running.Go(func() {
 				defer func() { <-slots }()
-				if cells[i][column], errs[i] = faultCells(ctx, l.launch, f); errs[i] != nil {
-					errs[i] = fmt.Errorf("%s, %s: %w", l.name, f.Text, errs[i])
+				text, err := l.cells(ctx, f)
+				if err != nil {
+					errs[i] = fmt.Errorf("%s, %s: %w", l.name, f.Text, err)
 				}
+				cells[i] = append(cells[i], text)
 			})
 		}
 		running.Wait()
@@ -52,27 +70,28 @@ func (s *suite) measureFaults(ctx context.Context) error {
 			return err
 		}
 	}
-	text := "| fault | pause of writes, zkctl | sessions lost | pause of writes, Apache | sessions lost |\n|---|---|---|---|---|\n"
+	text := head + "\n" + strings.Repeat("|---", strings.Count(head, "|")-1) + "|\n"
 	for i, f := range faults {
-		text += fmt.Sprintf("| %s | %s | %s |\n", f.Text, cells[i][0], cmp.Or(cells[i][1], none+" | "+none))
+		text += fmt.Sprintf("| %s | %s |\n", f.Text, strings.Join(cells[i], " | "))
 	}
-	s.addSection("Partial failures", text+fmt.Sprintf(faultMethod, faultLasts.Seconds(), halfdead.WriteSize, halfdead.WriteEvery.Milliseconds(),
-		halfdead.SessionTimeout.Seconds(), faultsAtOnce))
+	s.addSection("Partial failures", text+method)
 	return nil
 }
 
 const faultMethod = `
-Each figure is from one run on three new servers with the timing of ` + "`zkctl init`" + `. Each server has a network namespace, and a file
-system in memory for its data and log messages. A disk hangs by ` + "`fsfreeze`" + `. Faults of a link affect only the traffic between servers.
-A fault is repaired after %.0f s unless its row says otherwise, so a longer pause ended only with the repair.
+Each figure is from one run on three new servers, and %d such ensembles run at once. The ZooKeeper servers use the timing that
+` + "`zkctl init`" + ` sets. Each server has its own network namespace, and a file system in memory for its data and log messages.
+` + "`fsfreeze`" + ` makes a disk hang. Link faults affect only the traffic between servers. A fault is repaired after %.0f s unless
+its row says otherwise, so a pause of that length or more ended only because of the repair.
 
-Each server has a client that writes %d bytes every %d ms. The pause is the longest time without a write for one such client
-of a healthy server. Each server also has an idle client that holds a lock with a session of %.0f s, and may move. Its session is lost if it
-expires, or if the client has no connection for that long. All clients use zkctl's Go library. %d ensembles ran at once.
+Each server has a writer that writes %d bytes every %d ms. The pause is the longest time that the writer of a healthy server went
+without a successful write. Each ZooKeeper server also has an idle client that holds a lock, with a session timeout of %.0f s. This client
+may move to another server. Its session is lost if it expires, or if the client has no connection for longer than the session timeout.
+The ZooKeeper clients use zkctl's Go library.
 `
 
 // faultCells returns the pause and the lost sessions for a fault.
-func faultCells(ctx context.Context, launch launcher, f halfdead.Fault) (string, error) {
+func (launch launcher) faultCells(ctx context.Context, f halfdead.Fault) (string, error) {
 	e, err := halfdead.Start(ctx, f.Options(halfdead.Options{Servers: faultServers, Launch: launch}))
 	if err != nil {
 		return "", err

@@ -23,12 +23,26 @@ const (
 	afterChange   = 3 * time.Second
 )
 
+// What happens to the leader.
+const killed, moved = "killed", "moved"
+
 // change is what clients noticed of a change of the leader.
 type change struct {
 	pause           time.Duration // the longest time without an answer to a write
 	idlers, writers int           // connections that were lost
 	failed          uint64        // writes
+	ended           bool          // the clients were watched until the pause had ended
+	resent          bool          // the writers did not wait for answers, so failed means nothing
 }
+
+const changeHead = `Three servers have %d idle clients, and %d writers that wait for each answer. The leader is killed or moved %d times, and the
+clients are watched for %.0f s each time. The pause is the longest time in which no writer completes a write. When the leader is killed,
+all clients are on the other two servers. A killed server is started again, so these servers are not warm.
+Apache ZooKeeper has no command that moves the leader.
+
+| the leader is | server | pause of writes: median, longest | idle clients disconnected | writers disconnected | failed writes |
+|---|---|---|---|---|---|
+`
 
 // measureLeader measures what clients notice when the leader is killed or moved.
 func (s *suite) measureLeader(ctx context.Context) error {
@@ -37,35 +51,52 @@ func (s *suite) measureLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("Three servers have %d idle clients, and %d that write and wait for each answer. The leader is killed or moved %d times, and\n"+
-		"the clients are watched for %v each time. When it is killed, all clients are on the other two servers. A killed server starts\n"+
-		"again, so these servers are not warm. Apache has no command that moves the leader.\n\n"+
-		"| the leader is | server | pause of writes: median, longest | idle clients disconnected | writers disconnected | failed writes |\n|---|---|---|---|---|---|\n",
-		changeIdlers, changeWriters, changes, afterChange)
+	text := fmt.Sprintf(changeHead, changeIdlers, changeWriters, changes, afterChange.Seconds())
 	for _, how := range []struct {
 		name   string
 		groups []*group
 		change func(context.Context, *group, int) (change, error)
-	}{{"killed", groups, s.killLeader}, {"moved", groups[:1], s.moveLeader}} {
+	}{{killed, groups, s.killLeader}, {moved, groups[:1], s.moveLeader}} {
 		for _, g := range how.groups {
-			s.progress("%s: the leader is %s", g.name, how.name)
-			var all []change
-			for range changes {
+			row, err := s.changeRow(how.name, g.name, func() (change, error) {
 				leader, err := g.leader(ctx)
 				if err != nil {
-					return fmt.Errorf("%s: %w", g.name, err)
+					return change{}, err
 				}
-				c, err := how.change(ctx, g, leader)
-				if err != nil {
-					return fmt.Errorf("%s, the leader is %s: %w", g.name, how.name, err)
-				}
-				all = append(all, c)
+				return how.change(ctx, g, leader)
+			})
+			if err != nil {
+				return err
 			}
-			text += fmt.Sprintf("| %s | %s | %s |\n", how.name, g.name, changeCells(all))
+			text += row
 		}
+		if s.o.etcd != "" {
+			rows, err := s.etcdChanges(ctx, how.name)
+			if err != nil {
+				return err
+			}
+			text += rows
+		}
+	}
+	if s.o.etcd != "" {
+		text += fmt.Sprintf(etcdChangeMethod, s.figures.Origin.Etcd, etcdResend.Milliseconds())
 	}
 	s.addSection("A change of the leader", text)
 	return nil
+}
+
+// changeRow repeats a leader change, and returns its row of the table.
+func (s *suite) changeRow(how, server string, once func() (change, error)) (string, error) {
+	s.progress("%s: the leader is %s", server, how)
+	var all []change
+	for range changes {
+		c, err := once()
+		if err != nil {
+			return "", fmt.Errorf("%s, the leader is %s: %w", server, how, err)
+		}
+		all = append(all, c)
+	}
+	return fmt.Sprintf("| %s | %s | %s |\n", how, server, changeCells(all)), nil
 }
 
 // changeCells sums up changes.
@@ -77,14 +108,18 @@ func changeCells(all []change) string {
 		sum.idlers, sum.writers, sum.failed = sum.idlers+c.idlers, sum.writers+c.writers, sum.failed+c.failed
 	}
 	slices.Sort(pauses)
-	return fmt.Sprintf("%s, %s | %d of %d | %d of %d | %d", pauseText(pauses[len(all)/2]), pauseText(slices.Max(pauses)),
-		sum.idlers, len(all)*changeIdlers, sum.writers, len(all)*changeWriters, sum.failed)
+	ended, failed := all[0].ended, fmt.Sprint(sum.failed)
+	if all[0].resent {
+		failed = none
+	}
+	return fmt.Sprintf("%s, %s | %d of %d | %d of %d | %s", pauseText(pauses[len(all)/2], ended), pauseText(slices.Max(pauses), ended),
+		sum.idlers, len(all)*changeIdlers, sum.writers, len(all)*changeWriters, failed)
 }
 
 // pauseText formats a pause. One that lasted about as long as the clients were watched may not have ended.
-func pauseText(d time.Duration) string {
+func pauseText(d time.Duration, ended bool) string {
 	text := count(milliseconds(d)) + " ms"
-	if d >= afterChange*9/10 {
+	if !ended && d >= afterChange*9/10 {
 		return "at least " + text
 	}
 	return text

@@ -39,6 +39,7 @@ type options struct {
 	znodes           int // of the part restart
 	docs, json, from string
 	apache           string   // a release; "" for none
+	etcd             string   // its binary; "" for none
 	binary           string   // "" to build it
 	arguments        []string // the flags that decide what is measured
 }
@@ -85,13 +86,15 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.StringVar(&o.docs, "docs", "", "write benchmarks.md to this directory instead of printing it")
 	f.StringVar(&o.json, "json", "", "write the figures to this file")
 	f.StringVar(&o.from, "from", "", "read the figures from this file instead of measuring")
-	f.StringVar(&o.apache, "apache", releases[len(releases)-1], "the release of Apache's server; empty to measure only zkctl")
+	f.StringVar(&o.apache, "apache", releases[len(releases)-1], "the release of Apache's server; empty to leave it out")
+	f.StringVar(&o.etcd, "etcd", "etcd", "the binary of etcd's server, for the parts failover and faults; empty to leave it out")
 	f.StringVar(&o.binary, "zkctl", "", "measure this executable instead of that of make build")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
 	f.Visit(func(given *flag.Flag) {
-		if !slices.Contains([]string{"docs", "json", "from", "zkctl"}, given.Name) {
+		isPath := slices.Contains([]string{"docs", "json", "from", "zkctl"}, given.Name) || given.Name == "etcd" && o.etcd != ""
+		if !isPath {
 			o.arguments = append(o.arguments, "-"+given.Name+"="+given.Value.String())
 		}
 	})
@@ -180,6 +183,11 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 		return figures{}, err
 	}
 	defer os.RemoveAll(dir)
+	if o.etcd != "" && (slices.Contains(o.parts, "failover") || slices.Contains(o.parts, "faults")) {
+		if origin.Etcd, err = etcdVersion(ctx, o.etcd); err != nil {
+			return figures{}, err
+		}
+	}
 	if o.binary, origin.Zkctl, err = executable(ctx, o.binary); err != nil {
 		return figures{}, err
 	}

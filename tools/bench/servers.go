@@ -114,12 +114,16 @@ func (g *group) dataDir(i int) string { return filepath.Join(g.dir, strconv.Itoa
 
 // run starts server i.
 func (g *group) run(i int) error {
+	return g.spawn(i, g.launch(filepath.Join(g.dataDir(i), "zoo.cfg")))
+}
+
+// spawn starts a command as server i.
+func (g *group) spawn(i int, cmd *exec.Cmd) error {
 	log, err := os.OpenFile(filepath.Join(g.dir, fmt.Sprintf("%d.log", i+1)), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return err
 	}
 	defer log.Close() // the server has its own file descriptor
-	cmd := g.launch(filepath.Join(g.dataDir(i), "zoo.cfg"))
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
