@@ -3,6 +3,7 @@ package inventory
 import (
 	"fmt"
 	"net/netip"
+	"strconv"
 	"strings"
 )
 
@@ -69,4 +70,29 @@ func checkHostName(name string) string {
 
 func isAlnum(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+}
+
+// sshLogin says where to log in over SSH, and as whom. User and Port are zero if they were not given.
+type sshLogin struct {
+	User, Address string
+	Port          int
+}
+
+// parseLogin parses [user@]host[:port]. An IPv6 address with a port is in brackets. It does not check the host.
+func parseLogin(text string) (sshLogin, error) {
+	var l sshLogin
+	if i := strings.LastIndexByte(text, '@'); i >= 0 {
+		l.User, text = text[:i], text[i+1:]
+	}
+	l.Address = text
+	if i := strings.LastIndexByte(text, ':'); i >= 0 && (strings.Count(text, ":") == 1 || strings.HasPrefix(text, "[")) {
+		port, err := strconv.Atoi(text[i+1:])
+		if err == nil && port >= 1 && port <= 65535 {
+			l.Port, l.Address = port, text[:i]
+		} else if !strings.HasSuffix(text, "]") {
+			return sshLogin{}, fmt.Errorf("%q is not a port from 1 to 65535", text[i+1:])
+		}
+	}
+	l.Address = strings.TrimSuffix(strings.TrimPrefix(l.Address, "["), "]")
+	return l, nil
 }

@@ -343,25 +343,13 @@ func (b *Bastions) decodeTree(d *decoder, n *node, path string) {
 	}
 }
 
-// bastion parses the short form of a bastion, [user@]host[:port]. An IPv6 address with a port is in brackets.
+// bastion parses the short form of a bastion.
 func (d *decoder) bastion(n *node, path string) Bastion {
-	var b Bastion
-	rest := n.text
-	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
-		b.User, rest = rest[:i], rest[i+1:]
+	l, err := parseLogin(n.text)
+	if err != nil {
+		d.r.fault(n, "", "%s: %v", displayPath(path), err)
 	}
-	b.Address = rest
-	if i := strings.LastIndexByte(rest, ':'); i >= 0 && (strings.Count(rest, ":") == 1 || strings.HasPrefix(rest, "[")) {
-		port, err := strconv.Atoi(rest[i+1:])
-		if err == nil && port >= 1 && port <= 65535 {
-			b.Port, b.Address = port, rest[:i]
-		} else if !strings.HasSuffix(rest, "]") {
-			d.r.fault(n, "", "%s: %q is not a port from 1 to 65535", displayPath(path), rest[i+1:])
-			return Bastion{}
-		}
-	}
-	b.Address = strings.TrimSuffix(strings.TrimPrefix(b.Address, "["), "]")
-	return b
+	return Bastion{User: l.User, Address: l.Address, Port: l.Port}
 }
 
 func (t *Duration) decodeTree(d *decoder, n *node, path string) {

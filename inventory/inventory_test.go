@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"os"
 	"os/exec"
 	"strconv"
@@ -87,8 +88,32 @@ func TestExample(t *testing.T) {
 			t.Errorf("%v: %v", addresses, inv.Warnings)
 		}
 	}
-	if err := inventory.Example(&bytes.Buffer{}, "10.0.0.1:22"); err == nil {
-		t.Error("Example accepted an address with a port")
+}
+
+func TestExampleWithLogins(t *testing.T) {
+	for addresses, want := range map[string]string{
+		"ann@a:2222 ann@b:2222":                     "ann a 2222, ann b 2222",
+		"ann@a b:2222 bob@c:22 d":                   "ann a 0, root b 2222, bob c 22, root d 0",
+		"[fd00::1]:2222 ann@fd00::2:2181 [fd00::3]": "root fd00::1 2222, ann fd00::2:2181 0, root fd00::3 0",
+		`ann@corp.example@a CORP\bob@b null@c 10@d`: `ann@corp.example a 0, CORP\bob b 0, null c 0, 10 d 0`,
+	} {
+		var b bytes.Buffer
+		testutil.Must(t, inventory.Example(&b, strings.Fields(addresses)...))
+		var got []string
+		for _, s := range resolve(t, b.String()) {
+			got = append(got, fmt.Sprintf("%s %s %d", s.SSH.User, s.Address, s.SSH.Port))
+		}
+		if strings.Join(got, ", ") != want {
+			t.Errorf("%s: got %q, want %s", addresses, got, want)
+		}
+	}
+	for address, want := range map[string]string{
+		"a:2181": "2181 is a ZooKeeper port", "a:0": "not a port", "a:65536": "not a port", "a:ssh": "not a port", "a:": "not a port", "[fd00::1]:x": "not a port",
+		"@a": "not a user name", "-x@a": "not a user name", "ann:secret@a": "the text before @a is not", "ann@": "address is missing", "ssh://a": "is a URL",
+	} {
+		if err := inventory.Example(&bytes.Buffer{}, address); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", address, err, want)
+		}
 	}
 }
 
