@@ -100,7 +100,7 @@ func (u commandUnderTest) flag(name string) cli.Flag {
 func (u commandUnderTest) checkHelp(t *testing.T) {
 	lines := [][]string{u.with("-h"), append([]string{"--help"}, u.path...), append([]string{"help"}, u.path...), slices.Insert(u.with(), 1, "-h")}
 	if len(u.Subcommands) == 0 {
-		lines = append(lines, u.with("move", "--help"), u.with("a", "-h", "b"), u.with("--nonesuch", "--help"), u.with("/a", "-h", "--", "true"))
+		lines = append(lines, u.with("a", "--help"), u.with("a", "-h", "b"), u.with("--nonesuch", "--help"), u.with("/a", "-h", "--", "true"))
 		if c := u.parse(t, "a", "--", "b", "--help"); !slices.Contains(append(c.Args().Slice(), cmdutil.CommandOf(c.Context)...), "--help") {
 			t.Error("--help after -- is not an argument")
 		}

@@ -34,14 +34,12 @@ func (p *commandsPage) command(parent string, c *cli.Command) {
 	path := parent + " " + c.Name
 	p.Block(strings.Repeat("#", len(strings.Fields(path))) + " " + path)
 	p.Block(manual.Escape(cmdutil.Sentence(c.Usage)))
-	below := shownCommands(c.Subcommands)
-	if len(below) == 0 {
-		p.Block("```\n" + strings.TrimSpace(path+" [flags] "+c.ArgsUsage) + "\n```")
-	}
+	h := cmdutil.Describe(path, c)
+	p.Block("```\n" + h.Synopsis + "\n```")
 	if len(c.Aliases) > 0 {
 		p.Block("Also called " + manual.Code(strings.Join(c.Aliases, "`, `")) + ".")
 	}
-	for paragraph := range strings.SplitSeq(c.Description, "\n\n") {
+	for paragraph := range strings.SplitSeq(h.Description, "\n\n") {
 		switch {
 		case strings.Contains(strings.TrimSpace(paragraph), "\n") || strings.HasPrefix(paragraph, " "): // an example or a list
 			p.Block("```\n" + strings.Trim(paragraph, "\n") + "\n```")
@@ -49,29 +47,31 @@ func (p *commandsPage) command(parent string, c *cli.Command) {
 			p.Block(manual.Escape(strings.TrimSpace(paragraph)))
 		}
 	}
-	if len(below) == 0 {
-		p.flagsOf(c)
-		return
+	if len(h.Examples) > 0 {
+		p.Block("Examples:")
+		p.Block(strings.TrimSuffix(h.ExampleText("    "), "\n"))
 	}
-	p.index(path, below)
+	p.flagGroups(h.Flags)
+	below := cmdutil.Subcommands(path, c)
+	if len(below) > 0 {
+		p.index(path, below)
+	}
 	for _, sub := range below {
 		p.command(path, sub)
 	}
 }
 
-func (p *commandsPage) flagsOf(c *cli.Command) {
-	var own []cmdutil.FlagHelp
-	takesTLS := false
-	for _, g := range cmdutil.FlagGroups(c) {
-		if strings.HasPrefix(g.Title, "TLS") && (p.tls == nil || slices.Equal(p.tls, g.Flags)) {
-			p.tls, takesTLS = g.Flags, true
-			continue
+func (p *commandsPage) flagGroups(groups []cmdutil.FlagGroup) {
+	for _, g := range groups {
+		flags := slices.DeleteFunc(g.Flags, func(f cmdutil.FlagHelp) bool { return strings.HasSuffix(f.Names, "--help") })
+		switch {
+		case g.Title == cmdutil.FlagGroupTLS && (p.tls == nil || slices.Equal(p.tls, flags)):
+			p.tls = flags
+			p.Block("It also takes the [TLS flags](#tls-flags).")
+		case len(flags) > 0:
+			p.Block(g.Title + ":")
+			p.flags(flags)
 		}
-		own = append(own, g.Flags...)
-	}
-	p.flags(slices.DeleteFunc(own, func(f cmdutil.FlagHelp) bool { return strings.HasSuffix(f.Names, "--help") }))
-	if takesTLS {
-		p.Block("It also takes the [TLS flags](#tls-flags).")
 	}
 }
 

@@ -76,7 +76,12 @@ func Run(ctx context.Context, app *cli.App, args []string, env Environment) int 
 	secret.Withhold(AuthEnv)
 	secret.Withhold(SudoPasswordEnv)
 	ctx = withInvocation(ctx, args)
-	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, helpFirst(app.Commands, args)))
+	args, verbHelp := helpFirst(app, args)
+	if verbHelp != "" {
+		fmt.Fprint(env.Stdout, verbHelp)
+		return ExitOK
+	}
+	args, command := SplitCommand(app.Commands, namesFirst(app.Commands, args))
 	if slices.Contains(args, "--") {
 		hideHelpCommand(app.Commands)
 	}
@@ -165,7 +170,6 @@ func prepare(env Environment, path string, c *cli.Command, needsHelp func(*cli.C
 	inventories := dryRunInventory(c)
 	c.OnUsageError = onUsageError
 	if needsHelp(c) {
-		pointToWaysBack(path, c)
 		c.CustomHelpTemplate = commandHelp(path, c)
 	}
 	if c.BashComplete == nil {

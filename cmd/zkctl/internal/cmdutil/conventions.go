@@ -12,18 +12,23 @@ import (
 
 // Conventions describes what all commands have in common. This file implements it, with [Output.Flag] for -o and
 // [UseDefaultInventory] for hosts.yaml.
-const Conventions = "Flags may be anywhere before --. Without -i, commands use $" + InventoryEnv + ". If that is not set, those that only read use ./" +
-	DefaultInventory + ", as does every --dry-run. The client commands (znode, shell, config, lock, elect, register, bench) use it for writes too. " +
-	"Where a command has -o, it takes table (or text), json and yaml; only that of support-bundle names a file. " +
+const Conventions = "Flags may be anywhere before --. Without -i, commands use $" + InventoryEnv + ". If that is not set, commands that only read use ./" +
+	DefaultInventory + ". Every --dry-run uses that file too. " +
+	"The commands that open a session (znode, shell, config, lock, elect, register, bench) also use it for writes. " +
+	"Where a command has -o, it takes table (or text), json and yaml; only in support-bundle is -o a file name. " +
 	"-y skips questions; commands that ask nothing accept it too. " +
 	"ls and list are the same. Times are written as 500ms, 5m or 7d, and sizes as 500, 10k or 50MiB."
 
 // helpFirst returns the command line that shows the help, if args ask for it in any position before "--". Otherwise it
-// returns args. urfave/cli would take the other arguments for a help topic.
-func helpFirst(commands []*cli.Command, args []string) []string {
+// returns args. urfave/cli would take the other arguments for a help topic. It does not know [verbs], so helpFirst returns
+// their help as text.
+func helpFirst(app *cli.App, args []string) (line []string, verbHelp string) {
 	if len(args) < 2 || args[len(args)-1] == CompletionFlag {
-		return args
+		return args, ""
 	}
+	var named *cli.Command
+	var arguments []string
+	commands, path := app.Commands, app.Name
 	names, known, asked, unknown := args[:1:1], flagsBelow(commands), false, false
 	for i := 1; i < len(args) && args[i] != "--"; i++ {
 		word := args[i]
@@ -35,18 +40,25 @@ func helpFirst(commands []*cli.Command, args []string) []string {
 				i++ // the value may be -h
 			}
 		case c != nil:
+			named, path = c, path+" "+c.Name
 			names, commands, known = append(names, word), c.Subcommands, flagsBelow([]*cli.Command{c})
 		case len(commands) > 0:
 			names, commands, unknown = append(names, word), nil, true
+		default:
+			arguments = append(arguments, word)
 		}
 	}
 	switch {
 	case !asked:
-		return args
+		return args, ""
 	case unknown:
-		return names // the error suggests a command
+		return names, "" // the error suggests a command
+	case len(arguments) > 0:
+		if verb := find(verbs(path, named), arguments[0]); verb != nil {
+			return nil, commandHelp(path+" "+verb.Name, verb)
+		}
 	}
-	return append(names, "--help")
+	return append(names, "--help"), ""
 }
 
 // helpWithoutTopic shows the help if urfave/cli takes an argument for a help topic, as in "znode ls -sh /".

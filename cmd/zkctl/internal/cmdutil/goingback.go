@@ -3,8 +3,6 @@ package cmdutil
 import (
 	"fmt"
 	"strings"
-
-	"github.com/urfave/cli/v2"
 )
 
 // A WayBack is a command that undoes something, and what it cannot bring back.
@@ -38,12 +36,12 @@ func goingBack() string {
 	return b.String()
 }
 
-// pointToWaysBack adds a pointer to the table to the description of a command that is in it.
-func pointToWaysBack(path string, c *cli.Command) {
+// waysBackHint returns a pointer to the table for the help of a command that is in it, or else "".
+func waysBackHint(path string) string {
 	for _, way := range WaysBack() {
-		if len(c.Subcommands) == 0 && strings.HasPrefix("zkctl "+way.Command+" ", path+" ") {
-			c.Description = strings.TrimSpace(c.Description + "\n\nzkctl help going-back compares the ways to go back.")
-			return
+		if command, _, _ := strings.Cut(way.Command, " --"); path == "zkctl "+command {
+			return "zkctl help going-back compares the ways to go back."
 		}
 	}
+	return ""
 }

@@ -9,7 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/helptext"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 )
 
 // FlagGroupPast is the category of the flags for reading earlier states.
@@ -47,26 +49,78 @@ func appHelp(app *cli.App) string {
 	return b.String()
 }
 
-// commandHelp returns the help of a command; path is the command as it is typed.
+// Help is what --help, the manual pages and the reference say about a command.
+type Help struct {
+	Synopsis    string
+	Description string
+	Examples    []helptext.Example
+	Flags       []FlagGroup // nil for a command that only groups others
+}
+
+// Describe returns the help of a command; path is the command as it is typed, "zkctl server start". The text comes from
+// package helptext. The Description of the command follows it, and is for text that the code generates.
+func Describe(path string, c *cli.Command) Help {
+	page := helptext.Of(path)
+	parts := []string{page.Text, strings.TrimSpace(c.Description), waysBackHint(path)}
+	h := Help{
+		Synopsis:    path + " COMMAND",
+		Description: strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "\n\n"),
+		Examples:    page.Examples,
+	}
+	if len(c.Subcommands) == 0 {
+		h.Synopsis, h.Flags = strings.TrimSpace(path+" [flags] "+c.ArgsUsage), flagGroups(page, c)
+	}
+	return h
+}
+
+// ExampleText returns the examples as lines for a shell, each after indent.
+func (h Help) ExampleText(indent string) string {
+	return strings.Join(lists.Map(h.Examples, func(e helptext.Example) string {
+		return indent + "# " + e.Comment + "\n" + indent + e.Command + "\n"
+	}), "\n")
+}
+
+// Subcommands returns the commands that the help lists below a command.
+func Subcommands(path string, c *cli.Command) []*cli.Command {
+	// urfave/cli adds help to every command that runs.
+	if list := slices.DeleteFunc(c.VisibleCommands(), func(sub *cli.Command) bool { return sub.Name == "help" }); len(list) > 0 {
+		return list
+	}
+	return verbs(path, c)
+}
+
+// verbs returns the subcommands that a command takes as its first argument, such as verify of zkctl backup. They exist
+// only for the help and for completion: the command itself parses their flags and runs them.
+func verbs(path string, c *cli.Command) []*cli.Command {
+	return lists.Map(helptext.Below(path), func(name string) *cli.Command {
+		page := helptext.Of(path + " " + name)
+		return &cli.Command{Name: name, Aliases: page.Aliases, Usage: page.Usage, ArgsUsage: page.Args, Flags: c.Flags}
+	})
+}
+
+// commandHelp returns the text of --help for a command.
 func commandHelp(path string, c *cli.Command) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\nUsage: %s\n", Sentence(c.Usage), synopsis(path, c))
-	if c.Description != "" {
-		fmt.Fprintf(&b, "\n%s\n", Wrap(c.Description))
+	h := Describe(path, c)
+	fmt.Fprintf(&b, "%s\n\nUsage: %s\n", Sentence(c.Usage), h.Synopsis)
+	if h.Description != "" {
+		fmt.Fprintf(&b, "\n%s\n", Wrap(h.Description))
 	}
-	if len(c.Subcommands) > 0 {
+	if len(h.Examples) > 0 {
+		fmt.Fprintf(&b, "\nExamples:\n%s", h.ExampleText("  "))
+	}
+	if below := Subcommands(path, c); len(below) > 0 {
 		b.WriteString("\nCommands:\n")
 		width := 0
-		for _, sub := range c.VisibleCommands() {
+		for _, sub := range below {
 			width = max(width, len(sub.Name))
 		}
-		for _, sub := range c.VisibleCommands() {
+		for _, sub := range below {
 			fmt.Fprintf(&b, "  %-*s  %s\n", width, sub.Name, sub.Usage)
 		}
 		fmt.Fprintf(&b, "\n%s COMMAND --help describes a command.\n", path)
-		return b.String()
 	}
-	for _, g := range FlagGroups(c) {
+	for _, g := range h.Flags {
 		fmt.Fprintf(&b, "\n%s:\n", g.Title)
 		width := 0
 		for _, f := range g.Flags {
@@ -80,13 +134,6 @@ func commandHelp(path string, c *cli.Command) string {
 		}
 	}
 	return b.String()
-}
-
-func synopsis(path string, c *cli.Command) string {
-	if len(c.Subcommands) > 0 {
-		return path + " COMMAND"
-	}
-	return strings.TrimSpace(path + " [flags] " + c.ArgsUsage)
 }
 
 // HelpWidth is the width of the descriptions in the help.
@@ -120,17 +167,38 @@ type FlagGroup struct {
 // FlagHelp is one line of the help: "-i, --inventory FILE" and what the flag does.
 type FlagHelp struct{ Names, Usage string }
 
-// FlagGroups returns the flags of a command, those for TLS last.
-func FlagGroups(c *cli.Command) []FlagGroup {
-	groups := []FlagGroup{{Title: "Flags"}, {Title: FlagGroupPast}, {Title: FlagGroupTLS}}
-	for _, f := range c.Flags {
-		i := 0
-		if g, ok := f.(cli.CategorizableFlag); ok {
-			i = max(0, slices.IndexFunc(groups, func(group FlagGroup) bool { return group.Title == g.GetCategory() }))
+// shownFlags returns the flags that mean something to a command: the usual ones in the order of its page, then the others.
+func shownFlags(page helptext.Page, c *cli.Command) []cli.Flag {
+	flags := slices.DeleteFunc(c.VisibleFlags(), func(f cli.Flag) bool { return page.Hides(f.Names()[0]) })
+	rank := func(f cli.Flag) int {
+		if i := slices.Index(page.Usual, f.Names()[0]); i >= 0 {
+			return i
 		}
-		groups[i].Flags = append(groups[i].Flags, newFlagHelp(f))
+		return len(page.Usual)
 	}
-	groups[0].Flags = append(groups[0].Flags, FlagHelp{"-h, --help", "show this help"})
+	slices.SortStableFunc(flags, func(a, b cli.Flag) int { return rank(a) - rank(b) })
+	return flags
+}
+
+// flagGroups returns the flags of a command as the help shows them.
+func flagGroups(page helptext.Page, c *cli.Command) []FlagGroup {
+	const usual, other = "Flags", "Other flags"
+	byTitle, last := make(map[string][]FlagHelp), usual
+	for _, f := range shownFlags(page, c) {
+		name, title := f.Names()[0], usual
+		switch g, ok := f.(cli.CategorizableFlag); {
+		case slices.Contains(page.Usual, name):
+		case ok && g.GetCategory() != "":
+			title = g.GetCategory()
+		case len(page.Usual) > 0:
+			title, last = other, other
+		}
+		h := newFlagHelp(f)
+		h.Usage = cmp.Or(page.FlagUsage[name], h.Usage)
+		byTitle[title] = append(byTitle[title], h)
+	}
+	byTitle[last] = append(byTitle[last], FlagHelp{"-h, --help", "show this help"})
+	groups := lists.Map([]string{usual, FlagGroupPast, other, FlagGroupTLS}, func(title string) FlagGroup { return FlagGroup{title, byTitle[title]} })
 	return slices.DeleteFunc(groups, func(g FlagGroup) bool { return g.Flags == nil })
 }
 

@@ -140,7 +140,7 @@ func (o *Options) DryRunFlag() cli.Flag {
 
 // UnaskedFlag returns --yes for a command that never asks, so that scripts can give it to every command.
 func UnaskedFlag() cli.Flag {
-	return cmdutil.YesFlag("accepted, but not needed: nothing is asked", nil)
+	return &cli.BoolFlag{Name: "yes", Aliases: []string{"y"}, Hidden: true}
 }
 
 // DiffFlag returns --diff.

@@ -41,7 +41,7 @@ type ClientFlags struct {
 
 func (f *ClientFlags) Flags() []cli.Flag {
 	return append(f.Targets.Flags(), f.auth.AuthFlag(),
-		&cli.StringFlag{Name: "chroot", Usage: "`ZNODE` that is / for this command", Destination: &f.chroot})
+		&cli.StringFlag{Name: "chroot", Usage: "`ZNODE` treat this znode as the root", Destination: &f.chroot})
 }
 
 // Client returns the flags of a client with these credentials.
@@ -52,7 +52,7 @@ func (o *AuthFlags) Client(targets Flags) *ClientFlags {
 // CreatorFlags returns the flags of a command that creates znodes.
 func (f *ClientFlags) CreatorFlags() []cli.Flag {
 	return append(f.Flags(), &cli.StringFlag{
-		Name: "acl", Usage: "`ACL` of new znodes, such as sasl:app:cdrwa, or inherit",
+		Name: "acl", Usage: "`ACL` ACL of new znodes (sasl:app:cdrwa), or inherit",
 		Action: func(_ *cli.Context, text string) (err error) {
 			if f.acls, err = acl.NewPolicy(text); err != nil {
 				return cmdutil.Usagef("--acl: %w", err)

@@ -52,19 +52,15 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 	o := &benchOptions{env: env}
 	return &cli.Command{
 		Name: "bench", Usage: "measure the speed of an ensemble under load",
-		ArgsUsage: "[LOAD...]",
-		Description: "This slows down the ensemble for its other clients. Do not run it on one that is in use.\n\n" +
-			"The loads run one after the other; without any, create, set, get and mix:\n" + benchLoads() +
-			"\nThe znodes are in a new one below --path, which is deleted at the end, and after Ctrl-C.\n\n" +
-			"With --compare, each load alternates between two ensembles, so that other work on the machine slows down both.\n\n" +
-			"Exits 3 when requests failed, and 1 when none was answered.",
+		ArgsUsage:    "[LOAD...]",
+		Description:  "The loads are:\n" + benchLoads(),
 		BashComplete: cmdutil.CompleteWords(benchKinds()),
 		Flags: append(o.clients.CreatorFlags(), o.output.Flag(),
 			&cli.IntFlag{Name: "connections", Usage: "`N` clients, spread over the servers", Value: 64, Destination: &o.connections, Action: cmdutil.InRange("connections", 1, 100000)},
 			&cli.IntFlag{Name: "window", Usage: "`N` requests a client has under way", Value: 1, Destination: &o.window, Action: cmdutil.InRange("window", 1, 100000)},
-			&cli.StringFlag{Name: "size", Usage: "`SIZE` of a value; also a range: 10-1000", Value: "100", Destination: &o.size},
+			&cli.StringFlag{Name: "size", Usage: "`SIZE` value size, or a range: 10-1000", Value: "100", Destination: &o.size},
 			&cli.IntFlag{Name: "keys", Usage: "`N` znodes to read and write", Value: 1000, Destination: &o.keys, Action: cmdutil.InRange("keys", 1, 99999999)},
-			&cli.IntFlag{Name: "reads", Usage: "`PERCENT` of reads in mix", Value: 90, Destination: &o.reads, Action: cmdutil.InRange("reads", 0, 100)},
+			&cli.IntFlag{Name: "reads", Usage: "`PERCENT` share of reads in the load mix", Value: 90, Destination: &o.reads, Action: cmdutil.InRange("reads", 0, 100)},
 			&cli.IntFlag{Name: "ops", Usage: "`N` writes in a transaction of multi", Value: 10, Destination: &o.ops, Action: cmdutil.InRange("ops", 1, 10000)},
 			&cli.BoolFlag{Name: "multi-create", Usage: "multi creates znodes instead of writing to them", Destination: &o.creates},
 			&cli.IntFlag{Name: "watched", Usage: "`N` znodes that each watcher watches", Value: 1, Destination: &o.watched, Action: cmdutil.InRange("watched", 1, 1000000)},
@@ -74,8 +70,8 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 				}
 				return nil
 			}},
-			&cli.DurationFlag{Name: "duration", Usage: "`TIME` to measure each load", Value: 10 * time.Second, Destination: &o.duration, Action: target.Positive("duration")},
-			&cli.DurationFlag{Name: "warmup", Usage: "`TIME` of each load before that", Value: 2 * time.Second, Destination: &o.warmup, Action: func(_ *cli.Context, d time.Duration) error {
+			&cli.DurationFlag{Name: "duration", Usage: "`TIME` how long to measure each load", Value: 10 * time.Second, Destination: &o.duration, Action: target.Positive("duration")},
+			&cli.DurationFlag{Name: "warmup", Usage: "`TIME` warm-up time before each load", Value: 2 * time.Second, Destination: &o.warmup, Action: func(_ *cli.Context, d time.Duration) error {
 				if d < 0 {
 					return cmdutil.Usagef("--warmup %v: not below 0", d)
 				}
@@ -84,7 +80,7 @@ func BenchCommand(env cmdutil.Environment) *cli.Command {
 			&cli.StringFlag{Name: "path", Usage: "`ZNODE` parent of the run's znodes", Value: "/zkctl-bench", Destination: &o.path},
 			&cli.StringSliceFlag{Name: "pid", Usage: "`PID` show CPU and memory of this server; repeatable", Destination: &o.pids},
 			&cli.StringFlag{Name: "compare", Usage: "`SERVERS` also measure these: host:port,... or an inventory", Destination: &o.compare},
-			&cli.StringSliceFlag{Name: "compare-pid", Usage: "`PID` the same for a server of --compare", Destination: &o.comparePids},
+			&cli.StringSliceFlag{Name: "compare-pid", Usage: "`PID` like --pid, for a server of --compare", Destination: &o.comparePids},
 			&cli.IntFlag{Name: "rounds", Usage: "`N` how often --compare alternates", Value: 5, Destination: &o.rounds, Action: cmdutil.InRange("rounds", 1, 1000)}),
 		Action: func(c *cli.Context) error {
 			loads, err := o.loads(c.Args().Slice())

@@ -39,27 +39,15 @@ type renderedFile struct {
 	name     string // "-" is standard output
 }
 
-const configRenderHelp = `Fills Go templates with znodes, writes the files, and runs COMMAND, if there is one, when a file has changed. Goes on until it is ended, with the last good files during an outage. All files show the same state of the tree.
-
-A COMMAND that fails is repeated, also by the next run. One that takes more than 10s is reported, but not ended: --timeout is only for the servers.
-
-A TEMPLATE such as nginx.conf.tmpl is for nginx.conf. With TEMPLATE:FILE the file has another name; - is standard output.
-
-Functions: get PATH, getOr PATH DEFAULT, exists PATH, ls PATH, members PATH and tree PATH (entries with .Name and .Data), env, split, join, replace, trim, lower, upper, contains, hasPrefix, hasSuffix, parseJSON, toJSON. The text or list comes first, as in split .Data ",".
-
-Example: {{range members "/services/web"}}server {{.Data}};{{end}}
-
-With --check, no file is replaced unless the check succeeds for all new ones. It finds the new text in the file $NEW, and the name of the file in $FILE: --check 'haproxy -c -f "$NEW"'.`
-
 func configRenderCommand(env cmdutil.Environment) *cli.Command {
 	o := &configRenderOptions{env: env}
 	return &cli.Command{
 		Name: "render", Usage: "write files from templates, and reload a service when they change",
-		ArgsUsage: "TEMPLATE[:FILE]... " + cmdutil.CommandUsage, Description: configRenderHelp,
+		ArgsUsage: "TEMPLATE[:FILE]... " + cmdutil.CommandUsage,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "once", Usage: "write the files once, and end", Destination: &o.once},
-			&cli.StringFlag{Name: "check", Usage: "`COMMAND` for sh that tests a new file, $NEW", Destination: &o.check},
-			&cli.DurationFlag{Name: "settle", Usage: "`TIME` to wait for further changes", Value: 200 * time.Millisecond, Destination: &o.settle},
+			&cli.StringFlag{Name: "check", Usage: "`COMMAND` shell command that tests a new file, $NEW", Destination: &o.check},
+			&cli.DurationFlag{Name: "settle", Usage: "`TIME` wait this long for more changes", Value: 200 * time.Millisecond, Destination: &o.settle},
 		}, o.client.Flags()...),
 		Action: func(c *cli.Context) error {
 			o.reload = cmdutil.CommandOf(c.Context)

@@ -30,9 +30,6 @@ func configSetCommand(env cmdutil.Environment) *cli.Command {
 	o := &configSetOptions{env: env}
 	return &cli.Command{
 		Name: "set", Usage: "upload a file, or a directory, in one transaction", ArgsUsage: "PATH FILE|DIRECTORY",
-		Description: "Gives the znode PATH the data of a file, byte for byte. Of a directory, each file becomes a znode below PATH; names that start with a dot " +
-			"are skipped. Readers see either all old or all new data. If somebody else changes one of the znodes at the same time, nothing is uploaded.\n\n" +
-			"--prune keeps ephemeral znodes and their parents. It asks first on a terminal. Without one, it needs --yes if the directory has no files.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "prune", Usage: "delete znodes below PATH that have no file", Destination: &o.prune},
 			cmdutil.YesFlag("do not ask before znodes are deleted", &o.yes),

@@ -30,17 +30,11 @@ func ElectCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "elect", Usage: "run a command on one of several hosts, the leader",
 		ArgsUsage: "who PATH | PATH " + cmdutil.CommandUsage,
-		Description: "Start it on each host. One of them runs the command. When it fails or is cut off, another one becomes the leader and runs it, " +
-			"and the former leader has ended its command by then and waits again.\n\n" +
-			"Exits with the status of the command when that has ended by itself. With --again, it waits for the leadership again.\n\n" +
-			"The command gets SIGTERM and SIGKILL, and ZKCTL_LOCK_TOKEN, as with zkctl lock. Leaders of Curator and kazoo at the same path take part.\n\n" +
-			"elect who, or elect ls, shows the leader and who would follow.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "again", Usage: "go on after the command has ended", Destination: &o.again},
 			sessionFlag(&o.timeout),
 			o.output.Flag(),
 		}, o.client.CreatorFlags()...),
-		BashComplete: cmdutil.CompleteWords([]string{"who\tshow the leader, and who would follow"}),
 		Action: func(c *cli.Context) error {
 			if word := c.Args().First(); word == "who" || cmdutil.IsList(word) {
 				return showQueue(c, "elect who", &o.client, o.env, o.output)

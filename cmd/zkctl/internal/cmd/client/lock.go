@@ -38,7 +38,7 @@ const holdTimeout = 30 * time.Second
 // sessionFlag selects the session timeout.
 func sessionFlag(d *time.Duration) cli.Flag {
 	return &cli.DurationFlag{Name: "session-timeout", Value: holdTimeout, Destination: d, Action: target.Positive("session-timeout"),
-		Usage: "`TIME` after which a lost client is gone"}
+		Usage: "`TIME` timeout of the ZooKeeper session"}
 }
 
 // Holder describes a client in the data of its znode. It is also part of the output of lock ls and elect who.
@@ -88,16 +88,9 @@ func LockCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "lock", Usage: "run a command while holding a lock, or show who holds it",
 		ArgsUsage: "ls PATH | PATH " + cmdutil.CommandUsage,
-		Description: "Exits with the status of the command, or 128 plus the number of the signal that ended it. The own statuses are 8 if the lock is taken " +
-			"(with --try or --wait), 9 if the lock was lost and the command ended, 126 and 127 if the command cannot be run, and those of zkctl help exit-statuses.\n\n" +
-			"The command and all its descendants get SIGTERM when no quorum has answered for two thirds of the session timeout, " +
-			"and SIGKILL before another client can get the lock. Descendants also end when the command does. " +
-			"In its environment, ZKCTL_LOCK_TOKEN is a number that is greater for each later holder.\n\n" +
-			"Locks exclude those of Curator and kazoo at the same path.\n\n" +
-			"lock ls shows who holds the lock and who waits for it.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "shared", Usage: "share the lock with others that have this flag", Destination: &o.shared},
-			&cli.IntFlag{Name: "slots", Usage: "`N` let so many commands run at a time", Destination: &o.slots},
+			&cli.IntFlag{Name: "slots", Usage: "`N` let up to N commands run at a time", Destination: &o.slots},
 			&cli.DurationFlag{Name: "wait", Usage: "`TIME` how long to wait for the lock (default forever)", Destination: &o.wait, Action: target.Positive("wait")},
 			&cli.BoolFlag{Name: "try", Usage: "do not wait for the lock", Destination: &o.try},
 			&cli.BoolFlag{Name: "skip", Usage: "exit 0 silently if the lock is taken", Destination: &o.skip},
@@ -105,7 +98,6 @@ func LockCommand(env cmdutil.Environment) *cli.Command {
 			sessionFlag(&o.timeout),
 			o.output.Flag(),
 		}, o.client.CreatorFlags()...),
-		BashComplete: cmdutil.CompleteWords([]string{"ls\tshow who holds a lock, and who waits for it"}),
 		Action: func(c *cli.Context) error {
 			if cmdutil.IsList(c.Args().First()) {
 				return showQueue(c, "lock ls", &o.client, o.env, o.output)

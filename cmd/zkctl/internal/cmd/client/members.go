@@ -51,13 +51,10 @@ func MembersCommand(env cmdutil.Environment) *cli.Command {
 	o := &membersOptions{env: env}
 	return &cli.Command{
 		Name: "members", Usage: "list what is registered below a znode", ArgsUsage: "PATH",
-		Description: "Prints a line for each entry: its name, a tab and its data. A template is for Go's text/template, with the fields .Name, .Data, .Since and " +
-			".Session, for example 'server {{.Data}};'.\n\n" +
-			"With --watch, prints a line for each entry and then for each change: joined, changed or left, the name and the data. It goes on after outages of the ensemble.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "template", Usage: "`TEXT` to print for each entry", Destination: &o.format},
+			&cli.StringFlag{Name: "template", Usage: "`TEXT` print each entry with this template", Destination: &o.format},
 			&cli.BoolFlag{Name: "watch", Aliases: []string{"w"}, Usage: "go on, and print each change", Destination: &o.watch},
-			&cli.IntFlag{Name: "wait-for", Usage: "`N` wait until there are so many entries", Destination: &o.atLeast},
+			&cli.IntFlag{Name: "wait-for", Usage: "`N` wait until there are N entries", Destination: &o.atLeast},
 			o.output.Flag(),
 		}, o.client.Flags()...),
 		Action: func(c *cli.Context) error {

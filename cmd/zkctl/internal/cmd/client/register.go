@@ -39,15 +39,11 @@ func RegisterCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "register", Usage: "list this host or service while it runs",
 		ArgsUsage: "PATH | PATH " + cmdutil.CommandUsage,
-		Description: "Keeps an ephemeral znode below PATH while the command runs, or until zkctl is ended if there is no command. " +
-			"With --check, the znode exists only while the check succeeds.\n\n" +
-			"The entry comes back after an outage of the ensemble. The command does not notice one. zkctl exits with the status of the command.\n\n" +
-			"zkctl members shows the entries.",
 		Flags: append([]cli.Flag{
-			&cli.StringFlag{Name: "name", Usage: "`NAME` of the entry", DefaultText: "the host's name", Destination: &o.name},
-			&cli.StringFlag{Name: "data", Usage: "`TEXT` for those who read the list, such as an address", Destination: &o.data},
-			&cli.StringFlag{Name: "check", Usage: "`COMMAND` for sh that exits 0 if the service is healthy", Destination: &o.check},
-			&cli.DurationFlag{Name: "every", Usage: "`TIME` between checks, and limit for one", Value: 5 * time.Second, Destination: &o.every, Action: target.Positive("every")},
+			&cli.StringFlag{Name: "name", Usage: "`NAME` name of the entry", DefaultText: "the host's name", Destination: &o.name},
+			&cli.StringFlag{Name: "data", Usage: "`TEXT` data of the entry, such as an address", Destination: &o.data},
+			&cli.StringFlag{Name: "check", Usage: "`COMMAND` shell command; exit status 0 means healthy", Destination: &o.check},
+			&cli.DurationFlag{Name: "every", Usage: "`TIME` interval and time limit of the check", Value: 5 * time.Second, Destination: &o.every, Action: target.Positive("every")},
 			sessionFlag(&o.timeout),
 		}, o.client.CreatorFlags()...),
 		Action: func(c *cli.Context) error {

@@ -24,10 +24,6 @@ func ShellCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "shell", Usage: "a shell for znodes, with the commands of zkCli.sh",
 		ArgsUsage: "[HOST:PORT,...] [COMMAND...]",
-		Description: "Type help for the commands. Tab completes them, their options and paths. Ctrl-C ends a command, Ctrl-D the shell.\n\n" +
-			"zkctl shell < FILE runs the commands of a file. It stops at the first that fails, and has its exit status. " +
-			"With a command as arguments, it runs only that one; write -- before a command with options.\n\n" +
-			"Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.",
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "keep-going", Aliases: []string{"k"}, Usage: "in a file: report failures and go on", Destination: &keepGoing},
 		}, append(f.CreatorFlags(), hosts.flags()...)...),

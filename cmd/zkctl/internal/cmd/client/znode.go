@@ -33,8 +33,6 @@ type znodeOptions struct {
 func ZnodeCommand(env cmdutil.Environment) *cli.Command {
 	group := &cli.Command{
 		Name: "znode", Usage: "read and change znodes, with the commands of zkCli.sh",
-		Description: "Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host. zkctl shell keeps one session for many commands.\n\n" +
-			"Exit statuses: 5 if the znode does not exist, 6 without permission, 7 if no server answers.",
 	}
 	for _, c := range shell.Commands() {
 		group.Subcommands = append(group.Subcommands, (&znodeOptions{env: env, command: c}).cli())
@@ -47,7 +45,7 @@ func (o *znodeOptions) cli() *cli.Command {
 	c := o.command
 	out := &cli.Command{
 		Name: c.Name, Aliases: c.Aliases, Usage: c.Usage, ArgsUsage: c.Args, UseShortOptionHandling: true,
-		Description:  strings.TrimSpace(c.Help + "\n\nFor example: zkctl znode " + c.Example),
+		Description:  c.Help,
 		BashComplete: func(ctx *cli.Context) { o.complete(ctx) },
 		Action: func(ctx *cli.Context) error {
 			a := command.Args{Options: make(map[string]string), Rest: ctx.Args().Slice()}

@@ -53,20 +53,13 @@ func BackupCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up the data of the ensemble, or check backups",
 		ArgsUsage: "[verify FILE... | list [DIR]]",
-		Description: "Writes the data of the running ensemble to one file in DIR, which zkctl restore reads. It contains " +
-			"every write that was acknowledged before the command started. The data comes from a follower if possible; " +
-			"with --only, from the host named there. The servers may be those of Apache ZooKeeper.\n\n" +
-			"--keep then deletes the oldest backups of the same ensemble in DIR, but no scheduled ones. The section backup of the inventory schedules backups on the hosts.\n\n" +
-			"verify loads backups and checks their checksums, every znode and the digest. list shows the backups in a directory, or with -i the scheduled ones on the hosts. Commands read those as HOST:FILE.\n\n" +
-			"--to - writes the backup to standard output, and verify - reads one from standard input. Neither uses a disk of this machine.",
 		Flags: append(cmdutil.WithoutDefaultInventory(flags),
 			&cli.StringFlag{Name: "to", Usage: "`DIR` existing directory for the backup, or - for a pipe", Destination: &o.to, TakesFile: true},
 			&cli.IntFlag{Name: "keep", Usage: "`N` keep N backups of the ensemble in DIR", Destination: &o.keep, Action: cmdutil.InRange("keep", 1, 0)},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "print only errors, for cron", Destination: &o.quiet},
 			o.BinaryFlag("to use on the hosts"),
 		),
-		BashComplete: cmdutil.CompleteWords([]string{"verify\tcheck backups", "list\tshow the backups in a directory"}),
-		Action:       func(c *cli.Context) error { return o.run(c) },
+		Action: func(c *cli.Context) error { return o.run(c) },
 	}
 }
 

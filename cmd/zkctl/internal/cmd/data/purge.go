@@ -110,22 +110,13 @@ func PurgeCommand(env cmdutil.Environment) *cli.Command {
 	}
 	return &cli.Command{
 		Name: "purge", Usage: "delete old snapshots and transaction logs",
-		Description: "With --config it purges on this host, as the scheduled purge does; with -i on " +
-			"every host of the inventory. Without either flag, it prefers $ZOOCFG to $ZKCTL_INVENTORY.\n\n" +
-			"It keeps the newest N valid snapshots and all logs since the oldest of them. N is " +
-			"autopurge.snapRetainCount of zoo.cfg, or keep of the inventory, unless --keep is " +
-			"given. It keeps more if the history of --keep-for needs them, which is keepFor of the inventory by default. " +
-			"It never deletes open files, or files that no server wrote.\n\n" +
-			"It also deletes replaced data (see zkctl server replaced) that are too old or take " +
-			"too much space. The newest and the largest stay until they are too old.\n\n" +
-			"If $" + trial.Variable + " is set, a purge with --config only checks that it can read and delete the files.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` zoo.cfg of the server", Destination: &o.config, Value: path, DefaultText: "$ZOOCFGDIR/$ZOOCFG"},
 			target.InventoryFlag(&o.inventories),
 			&cli.IntFlag{Name: "keep", Usage: fmt.Sprintf("`N` snapshots to keep, at least %d", purge.MinKeep), Destination: &o.keep, Action: checkKeep},
-			&cli.DurationFlag{Name: "keep-for", Usage: "`TIME` of history to keep in addition; 0 for none", DefaultText: "keepFor of the inventory", Action: o.setKeepFor},
+			&cli.DurationFlag{Name: "keep-for", Usage: "`TIME` also keep this much history; 0 for none", DefaultText: "keepFor of the inventory", Action: o.setKeepFor},
 			&cli.DurationFlag{Name: "replaced-age", Usage: "`TIME` keep replaced data this long", Value: o.limits.Age, Destination: &o.limits.Age, Action: checkAge},
-			cmdutil.SizeFlag("replaced-size", "keep at most this much of it", 1, &o.limits.Bytes),
+			cmdutil.SizeFlag("replaced-size", "size limit for replaced data", 1, &o.limits.Bytes),
 			&cli.StringFlag{Name: "data-dir", Usage: "`DIR` with --config: use it as dataDir", Destination: &o.dataDir, TakesFile: true},
 			&cli.StringFlag{Name: "data-log-dir", Usage: "`DIR` with --config: use it as dataLogDir", Destination: &o.logDir, TakesFile: true},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be deleted, and delete nothing", Destination: &o.dryRun},

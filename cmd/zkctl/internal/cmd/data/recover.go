@@ -40,12 +40,6 @@ func RecoverCommand(env cmdutil.Environment) *cli.Command {
 	o := &recoverOptions{Options: hostrun.Options{Env: env, Command: "recover", SkipAway: true, EditsLater: true}}
 	return &cli.Command{
 		Name: "recover", Usage: "serve again after most servers are lost for good",
-		Description: "Continues with the data of the surviving server that has the newest history. Writes that only the lost servers had are " +
-			"gone, so the command shows what it found and asks for the ensemble's name. It refuses if a quorum serves or can be started.\n\n" +
-			"Hosts that cannot be reached leave the ensemble and the inventory, and are kept out if they return. The other hosts stay, " +
-			"and copy the data. All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
-			"After an interruption, run the command again. Afterwards, add new hosts to the inventory and run zkctl install.\n\n" +
-			"If the recovery was a mistake or a rehearsal, --revoke with the former inventory lets the given-up servers serve their own data again.",
 		Flags: append(o.FlagsWithout("only"), o.YesFlag(), o.DryRunFlag(),
 			&cli.StringFlag{Name: "from", Usage: "`NAME` use this host's data (default the newest)", Destination: &o.from},
 			&cli.BoolFlag{Name: "revoke", Usage: "let given-up servers serve their data again", Destination: &o.revokes},

@@ -45,11 +45,6 @@ func RestoreCommand(env cmdutil.Environment) *cli.Command {
 	o := &restoreOptions{Options: hostrun.Options{Env: env, Command: "restore"}}
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of the ensemble by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
-		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into the ensemble, which must be installed. HOST:FILE is a file on one of its hosts, and - is a backup on standard input. It copies the file to all hosts, " +
-			"stops the servers, moves their data to other directories, and starts them with the backup. " +
-			"All clients get \"session expired\", and zxids and lock tokens continue above all earlier ones.\n\n" +
-			"After an interruption, run the command again. A host that cannot be reached keeps its old data and is not " +
-			"let into the ensemble until zkctl server rejoin was run there.",
 		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
 			o.BinaryFlag("to use on the hosts")),
 		Action: func(c *cli.Context) error {

@@ -75,9 +75,9 @@ complete -c zkctl -a '(__zkctl_replies)'
 
 // CompletionCommand returns zkctl completion.
 func CompletionCommand(env cmdutil.Environment) *cli.Command {
-	shell := func(name, script, load string) *cli.Command {
+	shell := func(name, script string) *cli.Command {
 		return &cli.Command{
-			Name: name, Usage: "print the script for " + name, Description: "To load it: " + load,
+			Name: name, Usage: "print the script for " + name,
 			Action: func(c *cli.Context) error {
 				if c.Args().Present() {
 					return cmdutil.Usagef("completion %s takes no arguments", name)
@@ -90,9 +90,9 @@ func CompletionCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "completion", Usage: "print a completion script for bash, zsh or fish",
 		Subcommands: []*cli.Command{
-			shell("bash", bashCompletion, "source <(zkctl completion bash)"),
-			shell("zsh", zshCompletion, "source <(zkctl completion zsh)"),
-			shell("fish", fishCompletion, "zkctl completion fish | source"),
+			shell("bash", bashCompletion),
+			shell("zsh", zshCompletion),
+			shell("fish", fishCompletion),
 		},
 	}
 }

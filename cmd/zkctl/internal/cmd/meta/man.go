@@ -16,7 +16,6 @@ import (
 func ManCommand(env cmdutil.Environment, newApp func(cmdutil.Environment) *cli.App) *cli.Command {
 	return &cli.Command{
 		Name: "man", Usage: "write the manual pages to a directory", ArgsUsage: "DIRECTORY",
-		Description: "For example to ~/.local/share/man/man1, where man finds them. There is a page for zkctl and one for each of its commands.",
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 1 || c.Args().First() == "" {
 				return cmdutil.Usagef("man takes one argument, the directory to write to")
@@ -88,20 +87,21 @@ func newManPage(env cmdutil.Environment, name, usage string) *manPage {
 func (p *manPage) command(parent string, c *cli.Command) {
 	path := parent + " " + c.Name
 	p.text(cmdutil.Sentence(c.Usage))
-	p.text(c.Description)
-	if len(c.Subcommands) == 0 {
-		for _, g := range cmdutil.FlagGroups(c) {
-			p.text(g.Title + ":")
-			for _, f := range g.Flags {
-				p.item(strings.TrimSpace(f.Names), f.Usage)
-			}
+	h := cmdutil.Describe(path, c)
+	p.text(h.Description)
+	if len(h.Examples) > 0 {
+		p.text("Examples:")
+		fmt.Fprintf(p, ".PP\n.RS\n.nf\n%s.fi\n.RE\n", roff(h.ExampleText("")))
+	}
+	for _, g := range h.Flags {
+		p.text(g.Title + ":")
+		for _, f := range g.Flags {
+			p.item(strings.TrimSpace(f.Names), f.Usage)
 		}
 	}
-	for _, sub := range c.Subcommands {
-		if !sub.Hidden {
-			p.macro("SS", path+" "+sub.Name)
-			p.command(path, sub)
-		}
+	for _, sub := range cmdutil.Subcommands(path, c) {
+		p.macro("SS", path+" "+sub.Name)
+		p.command(path, sub)
 	}
 }
 

@@ -26,10 +26,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
-const balanceDescription = "balance closes connections, slowly, until each server is within 10 % of an even share of the clients. Sessions stay. " +
-	"It takes clients without ephemerals first, and ends if one does not come back. It needs the login of a super user, or one with all permissions on all znodes. " +
-	"It reaches the AdminServers through the hosts of the inventory, or at --admin-port. It exits 3 if the load stays uneven.\n\n"
-
 // shortestTimeout is that of a session that balance closes. Apache's client may pause for 2 s before it connects again.
 const shortestTimeout = 4 * time.Second
 
@@ -60,10 +56,10 @@ type balanceOptions struct {
 
 func (b *balanceOptions) flags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "except", Usage: "`ADDRESS` balance leaves this IP or IP/MASK alone", Destination: &b.except},
-		&cli.DurationFlag{Name: "pause", Usage: "`TIME` balance waits so long after each", Value: 100 * time.Millisecond, Destination: &b.pause, Action: target.Positive("pause")},
-		&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "balance only shows its plan", Destination: &b.dryRun},
-		cmdutil.YesFlag("balance does not ask for confirmation", &b.yes),
+		&cli.StringSliceFlag{Name: "except", Usage: "`ADDRESS` do not move clients from this IP or IP/MASK", Destination: &b.except},
+		&cli.DurationFlag{Name: "pause", Usage: "`TIME` wait this long after each client", Value: 100 * time.Millisecond, Destination: &b.pause, Action: target.Positive("pause")},
+		&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show the plan and change nothing", Destination: &b.dryRun},
+		cmdutil.YesFlag("do not ask for confirmation", &b.yes),
 	}
 }
 

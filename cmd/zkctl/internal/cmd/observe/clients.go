@@ -66,15 +66,11 @@ func ClientsCommand(env cmdutil.Environment) *cli.Command {
 	o := &clientsOptions{usageOptions: usageOptions{env: env}}
 	sorts := []string{"requests", "writes", "bytes", "outstanding", "latency", "since", "address", "server"}
 	return &cli.Command{
-		Name: "clients", Usage: "show who is connected, and what applications do and suffer",
-		ArgsUsage: "[balance]", BashComplete: cmdutil.CompleteWords([]string{"balance\tspread the clients evenly over the servers"}),
-		Description: "The servers of zkctl keep an account of their clients for an hour, also of those that have left or never got in. " +
-			"--applications lists them by address and login, the busiest first. --from tells the story of one: its requests, what was refused, " +
-			"and why its connections and sessions ended. --subtrees shows where the tree is large, and where it grows.\n\n" +
-			"They also count who writes, and where, over the last 5 minutes: --writers and --paths show that. " +
-			"Their writes and bytes are those of the whole ensemble.\n\n" + balanceDescription + usageDescription(sorts),
+		Name: "clients", Usage: "show the connected clients, their load and their errors",
+		ArgsUsage:   "[balance]",
+		Description: sortsHelp(sorts),
 		Flags: append(append(o.flags(sorts), o.balance.flags()...),
-			&cli.BoolFlag{Name: "applications", Usage: "show the load and the trouble of each application", Destination: &o.applications},
+			&cli.BoolFlag{Name: "applications", Usage: "show the load and the errors of each application", Destination: &o.applications},
 			&cli.BoolFlag{Name: "subtrees", Usage: "show the large subtrees, and their growth", Destination: &o.subtrees},
 			&cli.BoolFlag{Name: "writers", Usage: "show the sessions that write most", Destination: &o.writers},
 			&cli.BoolFlag{Name: "paths", Usage: "show the paths with most writes", Destination: &o.paths}),

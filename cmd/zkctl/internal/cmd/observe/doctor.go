@@ -66,13 +66,6 @@ func DoctorCommand(env cmdutil.Environment) *cli.Command {
 	o := &doctorOptions{Options: hostrun.Options{Env: env, Command: "doctor"}}
 	return &cli.Command{
 		Name: "doctor", Usage: "find out what is wrong, and what to do about it",
-		Description: "It asks the servers, and reads their hosts over SSH: logs, disks, units, files, ports, " +
-			"clocks and certificates. It changes nothing. The hosts need no zkctl, so it also " +
-			"examines Apache ZooKeeper. With --servers it only asks the servers. Without flags it uses " +
-			"hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
-			"The servers of zkctl also tell which applications keep failing, and why. " + hiddenDescription + "\n\n" +
-			"--security lists what is open instead, and the lines of the inventory that close it. It also exits 3 if it could not examine a server.\n\n" +
-			"Exits 0 without findings, 3 with some, and 4 when the ensemble does not serve or has two leaders.",
 		Flags: append(o.targets.Flags(), o.Output.Flag(),
 			&cli.BoolFlag{Name: "security", Usage: "list what is open, and how to close it", Destination: &o.security},
 			o.auth.AuthFlag(),

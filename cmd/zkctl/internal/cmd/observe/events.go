@@ -76,13 +76,7 @@ func EventsCommand(env cmdutil.Environment) *cli.Command {
 	o := &eventsOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "events"}}}
 	return &cli.Command{
 		Name: "events", Usage: "show what happened: elections, restarts, changes, slow disks",
-		Description: "Every zkctl server keeps a record of its starts and stops, elections, changes of the members, snapshots, purges, " +
-			"slow disks, and clients that lost their session or were refused. This command merges the records of all servers and the commands " +
-			"that changed the hosts (see zkctl history), the newest last, with times in UTC. Apache's servers have no such record.\n\n" +
-			"Without an inventory it shows the events of this machine's server, or else uses ./hosts.yaml. With --follow, -o json prints one event per line.\n\n" +
-			"The kinds are " + strings.Join(eventKinds(), ", ") + ".\n\n" +
-			sinceHelp + " With --since, --last has no default.\n\n" +
-			"Exits 3 if it could not read all hosts.",
+		Description: "--kind takes " + strings.Join(eventKinds(), ", ") + ".",
 		Flags: append(o.flags(), o.since.flag("since", sinceUsage),
 			&cli.StringSliceFlag{Name: "kind", Usage: "`KIND` show only these events; repeatable", Destination: &o.kinds, Action: checkKinds},
 			&cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N events", Value: 50, Destination: &o.last, Action: cmdutil.InRange("last", 1, 0)},

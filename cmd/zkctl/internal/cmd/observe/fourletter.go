@@ -41,9 +41,7 @@ func WordCommand(env cmdutil.Environment) *cli.Command {
 	o := &wordOptions{env: env}
 	return &cli.Command{
 		Name: "4lw", Usage: "send a four-letter word to servers and print the answers", ArgsUsage: "WORD",
-		Description: "Words: " + strings.Join(sendable(), " ") + "\n\n" +
-			"With several servers, each answer follows a line \"== NAME (HOST:PORT)\". " +
-			"Exits 1 when a server did not answer.",
+		Description: "The four-letter words are: " + strings.Join(sendable(), " "),
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.StringFlag{Name: "config", Aliases: []string{"c"}, Usage: "`FILE` ask the server with this zoo.cfg on this host", Destination: &o.config, TakesFile: true}),
 		BashComplete: cmdutil.CompleteWords(sendable()),

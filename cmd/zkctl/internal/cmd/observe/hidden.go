@@ -13,9 +13,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/clients"
 )
 
-// hiddenDescription is part of the description of the commands that show paths.
-const hiddenDescription = "The servers of zkctl name only the znodes that the login of the inventory, or of --auth-file, may read."
-
 // credentialsFor returns the login for servers that hide paths, or nil if there is none. Its secret is read only when a
 // server has hidden something.
 func credentialsFor(ctx context.Context, env cmdutil.Environment, auth *target.AuthFlags, chosen target.Selection) *clients.Credentials {

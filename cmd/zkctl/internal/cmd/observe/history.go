@@ -35,9 +35,6 @@ func HistoryCommand(env cmdutil.Environment) *cli.Command {
 	o := &historyOptions{Options: hostrun.Options{Env: env, Command: "history"}}
 	return &cli.Command{
 		Name: "history", Usage: "show the change log: who changed the hosts, when and how",
-		Description: "Every zkctl command that changes a host records that in changes.log, in the directory " +
-			"of the server's log. This command shows these records of all hosts, the newest last, with times in UTC.\n\n" +
-			"Exits 3 if it could not read all hosts.",
 		Flags: append(readingFlags(&o.Options), &cli.IntFlag{Name: "last", Aliases: []string{"n"}, Usage: "`N` show the last N runs", Value: 20, Destination: &o.last, Action: cmdutil.InRange("last", 1, 0)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {

@@ -23,10 +23,6 @@ type killOptions struct {
 	yes  bool
 }
 
-const killDescription = "--kill closes a session, or all of a client address, which deletes their ephemerals and locks. " +
-	"It asks the AdminServer of the leader, which must be a zkctl server and answer here, so it needs --admin-port. It does not use hosts.yaml without -i. " +
-	"The login must be that of a super user, or have all permissions on all znodes.\n\n"
-
 func (k *killOptions) flags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "kill", Usage: "`SESSION|ADDRESS` close these sessions", Destination: &k.whom},

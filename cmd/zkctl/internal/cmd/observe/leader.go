@@ -42,12 +42,7 @@ func LeaderCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "leader", Usage: "print the leader, or make another server the leader",
 		ArgsUsage: "[move [HOST]]",
-		Description: "Prints one line, \"NAME HOST:PORT\", or \"HOST:PORT\" with --servers. Everything else goes to standard error.\n\n" +
-			verdictStatuses + ", 1 when it serves but the leader did not answer.\n\n" +
-			"move makes HOST of the inventory the leader, or the best follower. The leader hands over its role without an election, " +
-			"once the other server has every acknowledged write. Clients stay connected, and their requests wait meanwhile (clientHoldTime in zoo.cfg).",
-		Flags:        append(append(o.targets.Flags(), o.output.Flag()), o.moveFlags()...),
-		BashComplete: cmdutil.CompleteWords([]string{"move\tmake another server the leader"}),
+		Flags:     append(append(o.targets.Flags(), o.output.Flag()), o.moveFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.Args().First() == "move" {
 				return o.moveLeader(c, c.Args().Tail())

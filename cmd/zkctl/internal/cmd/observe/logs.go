@@ -43,12 +43,6 @@ func LogsCommand(env cmdutil.Environment) *cli.Command {
 	o := &logsOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "logs"}}}
 	return &cli.Command{
 		Name: "logs", Usage: "show the logs of all servers, merged by time",
-		Description: "Each line begins with the server's name. A message of several lines stays together. With systemd, the journal " +
-			"of the server's unit is included, which tells why a process ended. With engine: apache, it reads " +
-			"apache.log and the journal of apache.unit.\n\n" +
-			"Without an inventory it shows the log of this machine's server, or else uses ./hosts.yaml.\n\n" +
-			sinceHelp + " The same applies to --until. With --since, --last has no default. Without --since, --grep searches the last " + fmt.Sprint(searchLines) + " lines of each server.\n\n" +
-			"Exits 3 if it could not read all hosts.",
 		Flags: append(without(o.flags(), "output"), o.since.flag("since", sinceUsage), o.until.flag("until", "end at TIME"),
 			&cli.StringFlag{Name: "grep", Aliases: []string{"g"}, Usage: "`PATTERN` show only messages that match PATTERN", Destination: &o.grep, Action: func(_ *cli.Context, text string) (err error) {
 				if o.pattern, err = regexp.Compile(text); err != nil {

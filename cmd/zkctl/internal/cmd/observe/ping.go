@@ -54,11 +54,6 @@ func PingCommand(env cmdutil.Environment) *cli.Command {
 	o := &pingOptions{env: env}
 	return &cli.Command{
 		Name: "ping", Usage: "write and read through each server, and show where the time goes",
-		Description: "Creates an ephemeral znode through each server, reads and writes it, and shows the median and slow requests. " +
-			"NETWORK is the time of an empty request. A write takes longer than a read by the time of the leader, the quorum and their disks. " +
-			"FSYNC is each server's own average for its disk.\n\n" +
-			"The znode is created below --path, where the client needs the permission to create.\n\n" +
-			"Exits 3 when a server failed, 1 when all did, and 6 when all refused the login.",
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.IntFlag{Name: "count", Usage: "`N` requests of each kind", Value: 50, Destination: &o.count, Action: cmdutil.InRange("count", 1, 100000)},
 			&cli.StringFlag{Name: "path", Usage: "`ZNODE` create the znode below this one", Value: "/", Destination: &o.path},

@@ -65,9 +65,7 @@ func SessionsCommand(env cmdutil.Environment) *cli.Command {
 	sorts := []string{"ephemerals", "locks", "since", "address", "session"}
 	return &cli.Command{
 		Name: "sessions", Usage: "show who holds which locks and ephemeral znodes",
-		Description: "Locks of Curator, kazoo, go-zookeeper and ZooKeeper's recipes are recognized by the names of their znodes. " +
-			"--path /locks/orders shows who holds that lock and who waits for it.\n\n" +
-			killDescription + usageDescription(sorts),
+		Description: sortsHelp(sorts),
 		Flags: append(append(o.flags(sorts), o.kill.flags()...),
 			&cli.StringFlag{Name: "path", Usage: "`ZNODE` who owns the locks and ephemerals there", Destination: &o.path},
 			&cli.StringFlag{Name: "session", Usage: "`ID` only this session (0x...), with all its znodes", Destination: &o.id}),

@@ -3,9 +3,13 @@ package observe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -15,6 +19,8 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
 type statusOptions struct {
@@ -28,24 +34,17 @@ type statusOptions struct {
 	auth             target.AuthFlags
 }
 
-// verdictStatuses explains the exit statuses of status and leader.
-const verdictStatuses = "Exits 0 when the ensemble is healthy, 3 when it serves but something is wrong, 4 when it does not serve or has two leaders"
-
 // StatusCommand returns zkctl status.
 func StatusCommand(env cmdutil.Environment) *cli.Command {
 	o := &statusOptions{env: env, targets: target.Flags{OnHosts: true}}
 	return &cli.Command{
 		Name: "status", Usage: "show every server, and whether the ensemble is healthy", ArgsUsage: "[FILE... | DIR]",
-		Description: verdictStatuses + ". Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
-			"With inventory files, or a directory that has them, it shows one line for each ensemble and exits with the worst status.\n\n" +
-			"With --may-stop it exits 0 only if the other voters keep a quorum without all servers on the machine of HOST, which is a name or an address. " +
-			"Hosts that another tool has reserved count as down.",
 		Flags: append(o.targets.Flags(), o.output.Flag(),
 			&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
 			&cli.BoolFlag{Name: "quiet", Aliases: []string{"q"}, Usage: "print nothing while all is well, for cron", Destination: &o.quiet},
-			&cli.StringSliceFlag{Name: "may-stop", Usage: "`HOST` exit 0 only if it may go down now; repeatable", Destination: &o.mayStop},
-			&cli.DurationFlag{Name: "reserve", Usage: "`TIME` for which a yes of --may-stop reserves the turn", Destination: &o.reserve, Action: target.Positive("reserve"), DefaultText: "none"},
-			&cli.StringSliceFlag{Name: "release", Usage: "`HOST` end its reservation; repeatable", Destination: &o.release},
+			&cli.StringSliceFlag{Name: "may-stop", Usage: "`HOST` exit 0 only if HOST may go down now; repeatable", Destination: &o.mayStop},
+			&cli.DurationFlag{Name: "reserve", Usage: "`TIME` with --may-stop: make other tools wait this long", Destination: &o.reserve, Action: target.Positive("reserve"), DefaultText: "none"},
+			&cli.StringSliceFlag{Name: "release", Usage: "`HOST` end the reservation for HOST; repeatable", Destination: &o.release},
 			o.auth.AuthFlag(),
 			&cli.GenericFlag{Name: "watch", Aliases: []string{"w"}, Value: &o.watch, Usage: "`INTERVAL` repeat every INTERVAL, or every 2s without one"}),
 		Action: func(c *cli.Context) error {
@@ -71,7 +70,7 @@ func StatusCommand(env cmdutil.Environment) *cli.Command {
 func (o *statusOptions) run(ctx context.Context) error {
 	chosen, err := o.targets.Reach(ctx, o.env)
 	if err != nil {
-		return err
+		return o.hintAtDirectory(err)
 	}
 	survey := func(ctx context.Context) *health.Survey { return health.Ask(ctx, chosen, o.targets.Timeout) }
 	if o.watch > 0 {
@@ -109,6 +108,15 @@ func (o *statusOptions) run(ctx context.Context) error {
 		}
 		return err
 	}), exit)
+}
+
+// hintAtDirectory adds the right command line to the error for an inventory that is a directory.
+func (o *statusOptions) hintAtDirectory(err error) error {
+	unread, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !errors.Is(unread, syscall.EISDIR) || !slices.Contains(o.targets.Inventories.Value(), unread.Path) {
+		return err
+	}
+	return &problem.Problem{Err: err, Do: "to show every ensemble in a directory, leave out -i: zkctl status " + shellquote.Word(unread.Path)}
 }
 
 func (o *statusOptions) screen() ui.Screen {

@@ -57,13 +57,6 @@ func SupportBundleCommand(env cmdutil.Environment) *cli.Command {
 	since.DefaultText = "24h"
 	return &cli.Command{
 		Name: "support-bundle", Usage: "collect logs, configuration and findings in one file",
-		Description: "For somebody who helps you: the archive has what zkctl doctor, status and events show, and of each host its configuration, " +
-			"logs, four-letter words, versions, disk space and more. README.txt in it lists the files, and what is missing. Here -o names a file, not a format. Without it, the archive is " +
-			"zkctl-support-NAME-TIME.tar.gz in the current directory.\n\n" +
-			"Passwords, keys, tokens and digests are masked. The archive has names and IP addresses of hosts and clients, and paths of znodes, " +
-			"but no data of znodes.\n\n" +
-			"With --servers it only has what the servers answer. Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
-			sinceHelp + "\n\nExits 3 if it could not read everything.",
 		Flags: append(o.targets.Flags(),
 			&cli.StringFlag{Name: "file", Aliases: []string{"o"}, Usage: "`FILE` the archive, a new .tar.gz file", Destination: &o.file, TakesFile: true},
 			since,

@@ -43,15 +43,12 @@ func TopCommand(env cmdutil.Environment) *cli.Command {
 	sorts := lists.Map(top.Views(), func(view string) string { return "  " + view + ": " + strings.Join(top.Orders(view), ", ") })
 	return &cli.Command{
 		Name: "top", Usage: "watch servers, clients and paths live",
-		Description: "Shows rates, latency and lag of each server, who sends most requests, and where most writes go. " +
-			"The key ? explains the keys and the columns. Without flags it uses hosts.yaml in the current directory, or else the zoo.cfg of this host.\n\n" +
-			hiddenDescription + "\n\n" +
-			"--sort takes, by view:\n" + strings.Join(sorts, "\n"),
+		Description: "--sort takes, by view:\n" + strings.Join(sorts, "\n"),
 		Flags: append(o.targets.Flags(), o.auth.AuthFlag(),
-			&cli.IntFlag{Name: "admin-port", Usage: "`PORT` ask the AdminServer there for hidden words", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
-			&cli.DurationFlag{Name: "interval", Usage: "`TIME` between two questions, at least 1s", Value: 2 * time.Second, Destination: &o.interval},
-			&cli.StringFlag{Name: "view", Usage: "`VIEW` to begin with: " + strings.Join(top.Views(), ", "), Destination: &o.view},
-			&cli.StringFlag{Name: "sort", Usage: "`COLUMN` order of that view", Destination: &o.sort},
+			&cli.IntFlag{Name: "admin-port", Usage: "`PORT` port of the AdminServers", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
+			&cli.DurationFlag{Name: "interval", Usage: "`TIME` time between updates, at least 1s", Value: 2 * time.Second, Destination: &o.interval},
+			&cli.StringFlag{Name: "view", Usage: "`VIEW` first view: " + strings.Join(top.Views(), ", "), Destination: &o.view},
+			&cli.StringFlag{Name: "sort", Usage: "`COLUMN` sort the first view by this column", Destination: &o.sort},
 			&cli.BoolFlag{Name: "batch", Aliases: []string{"b"}, Usage: "print text, for files and pipes", Destination: &o.batch},
 			&cli.IntFlag{Name: "count", Aliases: []string{"n"}, Usage: "`N` with --batch: end after N times", Destination: &o.count, Action: cmdutil.InRange("count", 1, 0)}),
 		Action: func(c *cli.Context) error {

@@ -42,12 +42,8 @@ type usageOptions struct {
 	credentials *clients.Credentials // nil for none
 }
 
-// usageDescription is the end of the description of these commands.
-func usageDescription(sorts []string) string {
-	return "--sort takes " + strings.Join(sorts, ", ") + ".\n\n" +
-		"Servers answer only the words in their 4lw.commands.whitelist. --admin-port asks the AdminServers for the others. " + hiddenDescription + "\n\n" +
-		"Exits 3 when some servers did not tell what was asked, and 1 when none did."
-}
+// sortsHelp lists the values of --sort for the help.
+func sortsHelp(sorts []string) string { return "--sort takes " + strings.Join(sorts, ", ") + "." }
 
 // missingReport is a server that did not tell what was asked.
 type missingReport struct {
@@ -61,9 +57,9 @@ func (o *usageOptions) flags(sorts []string) []cli.Flag {
 	list := strings.Join(sorts, ", ")
 	return append(o.targets.Flags(), o.output.Flag(), o.auth.AuthFlag(),
 		&cli.BoolFlag{Name: "wide", Usage: "show all columns, on a narrow terminal too", Destination: &o.wide},
-		&cli.IntFlag{Name: "admin-port", Usage: "`PORT` ask the AdminServer there for hidden words", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
+		&cli.IntFlag{Name: "admin-port", Usage: "`PORT` port of the AdminServers", Destination: &o.admin, Action: cmdutil.InRange("admin-port", 1, 65535)},
 		&cli.StringFlag{Name: "from", Usage: "`ADDRESS` only clients from this IP, IP:PORT or IP/MASK", Destination: &o.from},
-		&cli.StringFlag{Name: "sort", Usage: "`COLUMN` order", Value: sorts[0], Destination: &o.sort, Action: func(_ *cli.Context, v string) error {
+		&cli.StringFlag{Name: "sort", Usage: "`COLUMN` sort by this column", Value: sorts[0], Destination: &o.sort, Action: func(_ *cli.Context, v string) error {
 			if !slices.Contains(sorts, v) {
 				return cmdutil.Usagef("--sort %s: one of %s", v, list)
 			}

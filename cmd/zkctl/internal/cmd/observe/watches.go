@@ -49,10 +49,7 @@ func WatchesCommand(env cmdutil.Environment) *cli.Command {
 	sorts := []string{"path", "session"}
 	return &cli.Command{
 		Name: "watches", Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
-		Description: "Without PATH, counts the watches by path, or with --sort session by session. With PATH, names the clients " +
-			"that watch the znodes at or below it.\n\n" +
-			"The servers of zkctl count and filter their watches themselves. Those of Apache ZooKeeper send all, but none of getChildren.\n\n" +
-			"With an inventory, it asks the AdminServers over SSH if the whitelist hides the words wchc and wchp, as it does by default. Counts by session need only cons and wchs.\n\n" + usageDescription(sorts),
+		Description: sortsHelp(sorts),
 		Flags: append(o.flags(sorts),
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.acceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword}),

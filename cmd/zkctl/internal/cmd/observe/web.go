@@ -44,12 +44,8 @@ func WebCommand(env cmdutil.Environment) *cli.Command {
 	o := &webOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "web"}}}
 	return &cli.Command{
 		Name: "web", Usage: "open the web page of the ensemble in your browser",
-		Description: "The AdminServer of each zkctl server has a web page: the state of the ensemble, findings, charts, clients, znodes and events. " +
-			"It answers only on its own host. This command forwards a port of this machine to it over SSH, prints the address to open, " +
-			"and runs until Ctrl-C. It takes the page of the leader, or of another server if the leader's does not answer.\n\n" +
-			"Without an inventory it prints the address of the page of this machine's server, or else uses ./hosts.yaml.",
 		Flags: append(without(o.flags(), "output"),
-			&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Usage: "`PORT` of 127.0.0.1 to open", DefaultText: fmt.Sprintf("%d, or any free one", webPort), Destination: &o.port, Action: cmdutil.InRange("port", 1, 65535)}),
+			&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Usage: "`PORT` port to open on 127.0.0.1", DefaultText: fmt.Sprintf("%d, or any free one", webPort), Destination: &o.port, Action: cmdutil.InRange("port", 1, 65535)}),
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
 				return cmdutil.Usagef("web takes no argument; name the inventory with -i, and a host with --only")

@@ -166,8 +166,6 @@ const zooCfgArgs = "[zoo.cfg]"
 func ServerCommand(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "server", Usage: "run, start and stop a single server, like zkServer.sh",
-		Description: "Commands with -D take settings as a JVM does: -Dzookeeper.snapCount=50000. The " +
-			"prefix \"zookeeper.\" may be left out.",
 		Subcommands: onLinux(
 			recorded(env, serverStart(env)), serverForeground(env), recorded(env, serverStop(env)), recorded(env, serverRestart(env)),
 			serverStatus(env), serverPrintCmd(env), serverConfig(env), serverCheck(env), recorded(env, serverLogLevel(env)), recorded(env, serverHandOver(env)), recorded(env, serverReload(env)), serverForecast(env),
@@ -271,11 +269,9 @@ func serverForeground(env cmdutil.Environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: foregroundCommand, Usage: "run the server in the foreground, as systemd does", ArgsUsage: zooCfgArgs,
-		Description: "With --temporary it runs an empty server for a test on 127.0.0.1, prints its address when it serves, and removes " +
-			"its data when it stops. It reads no zoo.cfg: -D sets those keys too. The default log level is then warn.",
 		Flags: slices.Concat(o.settingFlags(), o.logFlags("standard error"), []cli.Flag{
 			&cli.BoolFlag{Name: temporaryFlag, Usage: "run a server for a test, which keeps nothing"},
-			&cli.IntFlag{Name: portFlag, Usage: "`N` its client port (default 0, a free one)"},
+			&cli.IntFlag{Name: portFlag, Usage: "`N` client port of --temporary (default 0, a free one)"},
 			&cli.IntFlag{Name: canResumeFlag, Hidden: true, Usage: "`FORMAT` only check for a restart in place"},
 		}),
 		Action: func(c *cli.Context) error {
@@ -333,8 +329,7 @@ func serverStatus(env cmdutil.Environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: "status", Usage: "show whether the server serves, and its mode", ArgsUsage: zooCfgArgs,
-		Description: "Exits 0 when the server serves, 4 when it does not.",
-		Flags:       slices.Concat(o.configFlags(), o.tls.Flags(), []cli.Flag{o.waitFlag("`TIME` how long to wait for the answer", 5*time.Second)}),
+		Flags: slices.Concat(o.configFlags(), o.tls.Flags(), []cli.Flag{o.waitFlag("`TIME` how long to wait for the answer", 5*time.Second)}),
 		Action: func(c *cli.Context) error {
 			if !c.IsSet("config") {
 				o.config = env.OwnZooCfg()

@@ -36,11 +36,9 @@ func serverBackup(env cmdutil.Environment) *cli.Command {
 	var scheduled bool
 	return &cli.Command{
 		Name: "backup", Usage: "make the scheduled backup of this host now",
-		Description: "zkctl install schedules this command if the inventory has a section backup. It writes the data of this " +
-			"host's server to backup.dir, verifies the file, deletes old ones, and runs backup.copy. Started by root, it runs as the server's account.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "job", Usage: "`FILE` " + backupjob.FileName + " (default beside zoo.cfg)", Destination: &file, TakesFile: true},
-			&cli.BoolFlag{Name: "scheduled", Usage: "wait for this host's turn, and for the server", Destination: &scheduled},
+			&cli.StringFlag{Name: "job", Usage: "`FILE` " + backupjob.FileName + " (default in the directory of zoo.cfg)", Destination: &file, TakesFile: true},
+			&cli.BoolFlag{Name: "scheduled", Usage: "first wait for backup.stagger, and for the server", Destination: &scheduled},
 		},
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {

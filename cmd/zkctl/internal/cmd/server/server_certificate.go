@@ -16,7 +16,6 @@ import (
 func serverNewKey(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "new-key", Usage: "create a key, and print a request for its certificate", ArgsUsage: "DIR",
-		Description: "With tls.managed in the inventory, zkctl install runs this command on each host. The key never leaves the host.",
 		Action: func(c *cli.Context) error {
 			dir, err := certificateDir(c)
 			if err != nil {
@@ -35,7 +34,6 @@ func serverNewKey(env cmdutil.Environment) *cli.Command {
 func serverNewCertificate(env cmdutil.Environment) *cli.Command {
 	return &cli.Command{
 		Name: "new-certificate", Usage: "read the certificate for a new key, and use both", ArgsUsage: "DIR",
-		Description: "The certificate comes from standard input. A running server uses it within seconds.",
 		Action: func(c *cli.Context) error {
 			dir, err := certificateDir(c)
 			if err != nil {

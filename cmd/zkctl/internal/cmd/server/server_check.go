@@ -30,8 +30,6 @@ func serverCheck(env cmdutil.Environment) *cli.Command {
 	stdin := false
 	return &cli.Command{
 		Name: "check", Usage: "check that the server would start with its files", ArgsUsage: zooCfgArgs,
-		Description: "Reads zoo.cfg, myid, and the keys, certificates and passwords that zoo.cfg names, but not the data. " +
-			"Run it as the server's account; the server may run meanwhile. zkctl runs it on every host before it restarts a server or moves the leader.",
 		Flags: []cli.Flag{o.configFlags()[0], form.Flag(),
 			&cli.BoolFlag{Name: "stdin", Usage: "read the next text of zoo.cfg from standard input", Destination: &stdin}},
 		Action: func(c *cli.Context) error {

@@ -16,7 +16,7 @@ import (
 
 // epochFlag returns the flag of the commands that move the data of a server to a later epoch.
 func epochFlag(to *int64) cli.Flag {
-	return &cli.Int64Flag{Name: "epoch", Usage: "`NUMBER` of the new epoch (default from the clock)", Destination: to, Action: func(_ *cli.Context, n int64) error {
+	return &cli.Int64Flag{Name: "epoch", Usage: "`NUMBER` the new epoch (default from the clock)", Destination: to, Action: func(_ *cli.Context, n int64) error {
 		if n < 1 || n > epoch.Max {
 			return cmdutil.Usagef("--epoch %d: from 1 to %d", n, epoch.Max)
 		}

@@ -39,14 +39,6 @@ func serverForceNewEnsemble(env cmdutil.Environment) *cli.Command {
 	o := &forceOptions{serverOptions: serverOptions{env: env}}
 	return &cli.Command{
 		Name: "force-new-ensemble", Usage: "make this server's data those of the whole ensemble", ArgsUsage: zooCfgArgs,
-		Description: "This is the last resort when most servers lost their data, and the way to choose " +
-			"between two histories. The ensemble loses all writes that only other servers have, and its zxids continue above all earlier ones. " +
-			"With an inventory, zkctl recover does all of this.\n\n" +
-			"  1. Stop all servers.\n" +
-			"  2. Run this command on the server whose data you want.\n" +
-			"  3. Run zkctl server rejoin --force --yes on each other voter.\n" +
-			"  4. Start all servers. This one leads, and the others copy its data.\n\n" +
-			"A server without step 3 is not let into the ensemble.",
 		Flags: append(o.configFlags(),
 			cmdutil.YesFlag("confirm that writes of other servers are lost", &o.yes),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "end all sessions, so that clients notice the loss", Destination: &o.expire},

@@ -26,9 +26,7 @@ func serverHandOver(env cmdutil.Environment) *cli.Command {
 	to := 0
 	return &cli.Command{
 		Name: "hand-over", Usage: "make another server the leader in place of this one", ArgsUsage: "[zoo.cfg]",
-		Description: "This server must lead, and the other one must follow it. Only root and the server's account may do this. " +
-			"zkctl leader move does it for the hosts of an inventory.",
-		Flags: append(o.configFlags(), &cli.IntFlag{Name: "to", Usage: "`ID` of the next leader, as in its myid file", Destination: &to}, hostrun.UnaskedFlag()),
+		Flags: append(o.configFlags(), &cli.IntFlag{Name: "to", Usage: "`ID` id of the next leader, as in its myid file", Destination: &to}, hostrun.UnaskedFlag()),
 		Action: func(c *cli.Context) error {
 			if to < 1 {
 				return cmdutil.Usagef("server hand-over: name the next leader, as in --to 2")

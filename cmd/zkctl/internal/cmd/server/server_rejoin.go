@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/urfave/cli/v2"
+
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
@@ -64,13 +65,7 @@ type asked struct {
 func serverRejoin(env cmdutil.Environment) *cli.Command {
 	o := &rejoinOptions{serverOptions: serverOptions{env: env}}
 	return &cli.Command{
-		Name: "rejoin", Usage: "replace damaged data with a copy from the leader", ArgsUsage: zooCfgArgs,
-		Description: "Moves the data of this stopped server to another directory, so that its next start " +
-			"copies the state of the leader. It deletes nothing. An empty or new disk " +
-			"does not need it: write myid, and start the server.\n\n" +
-			"The other servers must serve without this one. Until it has copied the state, this " +
-			"server takes no part in elections: it may have acknowledged writes that only one " +
-			"other server still has.",
+		Name: "rejoin", Usage: "replace damaged data with the leader's data", ArgsUsage: zooCfgArgs,
 		Flags: slices.Concat(o.configFlags(), []cli.Flag{
 			&cli.StringSliceFlag{Name: "servers", Aliases: []string{"s"}, Usage: "`HOST:PORT` other servers; repeatable (default from zoo.cfg)", Destination: &o.servers},
 			cmdutil.YesFlag("confirm that the data are moved", &o.yes),

@@ -39,16 +39,11 @@ func serverReplaced(env cmdutil.Environment) *cli.Command {
 	o := &replacedOptions{serverOptions: serverOptions{env: env}}
 	return &cli.Command{
 		Name: "replaced", Usage: "list replaced data of this server, or restore them", ArgsUsage: "[list | restore NAME]",
-		Description: "A server moves the files that may not be committed to a directory beside version-2 before it truncates its log " +
-			"or installs a snapshot from the leader. zkctl server rejoin and zkctl txnlog cut do " +
-			"the same. restore puts such files back on a stopped server, and moves the present " +
-			"ones. zkctl purge deletes old ones.",
 		Flags: append(o.configFlags(),
 			cmdutil.YesFlag("confirm the restore", &o.yes),
 			o.output.Flag(),
 		),
-		BashComplete: cmdutil.CompleteWords([]string{"list\tlist the replaced data", "restore\trestore some of them"}),
-		Action:       func(c *cli.Context) error { return o.run(c) },
+		Action: func(c *cli.Context) error { return o.run(c) },
 	}
 }
 

@@ -33,8 +33,6 @@ func serverRestart(env cmdutil.Environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: "restart", Usage: "stop and start the server", ArgsUsage: zooCfgArgs,
-		Description: "With --keep-connections, the process runs this zkctl and reads its files again, but keeps its flags and its environment. " +
-			"If the server can tell that this would fail, it refuses and serves on.",
 		Flags: append(slices.Concat(o.settingFlags(), o.logFlags("dataDir/zkctl.log"), o.RescueFlags(rescueUsage)),
 			&cli.BoolFlag{Name: keepFlag, Usage: "restart in place: clients without TLS stay connected"},
 			o.waitFlag("`TIME` how long stop and start may each take", 2*time.Minute), hostrun.UnaskedFlag()),
@@ -158,8 +156,6 @@ func serverReload(env cmdutil.Environment) *cli.Command {
 	o := &serverOptions{env: env}
 	return &cli.Command{
 		Name: reloadWord, Usage: "read the users of clients again, without a restart", ArgsUsage: zooCfgArgs,
-		Description: "The running server reads the users and passwords in its JAAS file. It closes the connections whose user or password is gone. " +
-			"zkctl install does this for auth.users.",
 		Flags: append(o.configFlags(), hostrun.UnaskedFlag()),
 		Action: func(c *cli.Context) error {
 			if _, err := o.loadRunning(c); err != nil {

@@ -47,14 +47,8 @@ func serverRestore(env cmdutil.Environment) *cli.Command {
 	o := &serverRestoreOptions{serverOptions: serverOptions{env: env}}
 	return &cli.Command{
 		Name: "restore", Usage: "replace the data of this server by a backup", ArgsUsage: "BACKUP | SNAPSHOT",
-		Description: "Loads a file of zkctl backup, or a snapshot.<zxid>, into this stopped server. HOST:FILE is a file on a host of $ZKCTL_INVENTORY. It moves the present data to another directory, " +
-			"from which zkctl server replaced restores them. Zxids continue above all earlier ones. After an interruption, run the command again.\n\n" +
-			"zkctl restore does this for a whole ensemble. For an ensemble without an inventory, stop all servers, " +
-			"choose a number that was never used for this, and run the command with the same --history on each server. " +
-			"Servers with another history are not let in. Without --history, the other servers must copy the data " +
-			"of this one: see zkctl server force-new-ensemble.",
 		Flags: append(o.configFlags(),
-			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` of the restored history, for all servers", Destination: &o.history},
+			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` id of the restored history; the same on all servers", Destination: &o.history},
 			epochFlag(&o.epoch),
 			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
 			cmdutil.YesFlag("confirm that the present data are replaced", &o.yes),

@@ -101,7 +101,6 @@ func snapshotDump(env cmdutil.Environment) *cli.Command {
 	o := &snapshotOptions{env: env}
 	return &cli.Command{
 		Name: "dump", Usage: "print the znodes and sessions, one per line", ArgsUsage: "FILE | DATADIR",
-		Description: "Znodes are sorted by path. With -o json each line is an object: a znode has a path, a session an id.",
 		Flags: []cli.Flag{
 			o.pathFlag(),
 			&cli.BoolFlag{Name: "data", Usage: "include the data of znodes (in JSON as base64)", Destination: &o.data},
@@ -145,8 +144,7 @@ func snapshotVerify(env cmdutil.Environment) *cli.Command {
 	o := &snapshotOptions{env: env}
 	return &cli.Command{
 		Name: "verify", Usage: "check the checksum, every znode and the digest", ArgsUsage: "FILE... | DATADIR",
-		Description: "Exits 0 when all snapshots are valid, 1 when one is damaged.",
-		Flags:       []cli.Flag{o.output.Flag()},
+		Flags: []cli.Flag{o.output.Flag()},
 		Action: func(c *cli.Context) error {
 			files, err := findFiles(c, storage.KindSnapshot)
 			if err != nil {
@@ -180,9 +178,8 @@ func snapshotDiff(env cmdutil.Environment) *cli.Command {
 	o := &snapshotOptions{env: env}
 	return &cli.Command{
 		Name: "diff", Usage: "compare the znodes and sessions of two snapshots", ArgsUsage: "OLD NEW",
-		Description: "OLD and NEW are files, or data directories for their newest snapshots.\n\nExits 0 when the snapshots are equal, 3 when they differ.",
-		Flags:       []cli.Flag{o.pathFlag(), o.output.Flag()},
-		Action:      func(c *cli.Context) error { return o.diff(c) },
+		Flags:  []cli.Flag{o.pathFlag(), o.output.Flag()},
+		Action: func(c *cli.Context) error { return o.diff(c) },
 	}
 }
 
@@ -293,11 +290,6 @@ func snapshotCreate(env cmdutil.Environment) *cli.Command {
 	o := &snapshotOptions{env: env}
 	return &cli.Command{
 		Name: "create", Usage: "make a snapshot from an older one and the logs after it", ArgsUsage: "DATADIR [DATALOGDIR]",
-		Description: "The snapshot has the newest state, or with --zxid an earlier one. Digests in the logs " +
-			"are compared. zkctl backup uses --before, which also prevents purges meanwhile.\n\n" +
-			"With --from-memory, it has the data of a running server whose files are gone.\n\n" +
-			"Exits 3 when the end of the logs is torn: the snapshot has the state before it. " +
-			"Other damage is an error.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to include (default the newest)", Destination: &o.zxid},
 			&cli.StringFlag{Name: "to", Usage: "`DIR` directory to write to (required)", Required: true, Destination: &o.dir},

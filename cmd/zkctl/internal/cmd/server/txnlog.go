@@ -144,10 +144,6 @@ func txnlogDump(env cmdutil.Environment) *cli.Command {
 	o := &txnlogOptions{env: env}
 	return &cli.Command{
 		Name: "dump", Usage: "print transactions, one per line", ArgsUsage: fileArgs,
-		Description: "Each line has the time by the leader's clock, the zxid, session, cxid and operation. " +
-			"The parts of a multi follow it, indented. With -o json each line is an object. " +
-			"Logs can be read while a server writes them.\n\n" +
-			"Exits 3 when only the end of a log is torn, 1 when a file is damaged.",
 		Flags: append(o.filterFlags(),
 			&cli.BoolFlag{Name: "data", Usage: "include the data of znodes (in JSON as base64)", Destination: &o.data},
 			o.output.Flag()),
@@ -206,11 +202,6 @@ func txnlogVerify(env cmdutil.Environment) *cli.Command {
 	o := &txnlogOptions{env: env}
 	return &cli.Command{
 		Name: "verify", Usage: "check checksums, contents, order, gaps and digests", ArgsUsage: fileArgs,
-		Description: "A data directory is checked as one history, in which a snapshot may bridge a gap. " +
-			"Logs since release 3.6 hold digests of the tree. They are compared with a tree that " +
-			"is replayed on a snapshot; the output names the snapshot.\n\n" +
-			"Exits 0 when everything is valid, 3 when only the end is torn, which the next start " +
-			"of the server repairs, 1 when something is damaged or missing.",
 		Flags: []cli.Flag{
 			&cli.StringSliceFlag{Name: "snapshot", Usage: "`FILE` snapshot, or directory of some, to replay on; repeatable", Destination: &o.snapshots},
 			&cli.BoolFlag{Name: "no-digests", Usage: "do not compare digests, which needs much memory", Destination: &o.noDigests},
@@ -375,9 +366,6 @@ func txnlogCut(env cmdutil.Environment) *cli.Command {
 	o := &txnlogOptions{env: env}
 	return &cli.Command{
 		Name: "cut", Usage: "remove the transactions after a zxid, on a stopped server", ArgsUsage: "DATADIR [DATALOGDIR]",
-		Description: "Acknowledged writes after that zxid are lost. Do not cut a member of an ensemble, " +
-			"because others may still have these writes: use zkctl server rejoin, which copies " +
-			"the state of the leader. The old files are kept beside version-2. If the log has no damage, cut says so first.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "zxid", Usage: "`ZXID` last transaction to keep (required)", Required: true, Destination: &o.to},
 			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "show what would be removed, and change nothing", Destination: &o.dryRun},

@@ -31,14 +31,9 @@ func AdoptCommand(env cmdutil.Environment) *cli.Command {
 	o := &adoptOptions{Options: hostrun.Options{Env: env}}
 	return &cli.Command{
 		Name: "adopt", Usage: "print the inventory of a running Apache ZooKeeper", ArgsUsage: "[USER@]HOST[:PORT] ...",
-		Description: "It finds all members from one host, reads their processes, and changes nothing there. Secrets are not printed. " +
-			"If the servers only accept TLS, it writes their certificates to ~/.zkctl/tls, with the key of one if clients need that. " +
-			"Name more hosts if SSH does not reach them by their addresses in the member list. " +
-			"The login uses ~/.ssh/config, and sudo unless the user is root; $ZKCTL_SUDO_PASSWORD may have its password. " +
-			"localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "config", Usage: "`FILE` zoo.cfg on the host, if it has several ensembles", Destination: &o.config},
-			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for the login", Destination: &o.identity, TakesFile: true},
+			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for SSH", Destination: &o.identity, TakesFile: true},
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.OnePassword},
 			o.Output.Flag(),

@@ -24,13 +24,10 @@ func InitCommand(env cmdutil.Environment) *cli.Command {
 	var file string
 	var secure bool
 	return &cli.Command{
-		Name: "init", Usage: "write a commented example inventory", ArgsUsage: "[ADDRESS ...]",
-		Description: "With --secure, the ensemble has TLS, clients must log in, and the servers authenticate to each other. " +
-			"The passwords are created in a directory beside the inventory: hosts-secrets for hosts.yaml, and for standard output. " +
-			"Passwords that are there already are kept.",
+		Name: "init", Usage: "write a commented example inventory", ArgsUsage: "[[USER@]HOST[:PORT] ...]",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "`FILE` write to this new file (default standard output)", Destination: &file, TakesFile: true},
-			&cli.BoolFlag{Name: "secure", Usage: "with TLS and logins; create the passwords", Destination: &secure},
+			&cli.BoolFlag{Name: "secure", Usage: "require TLS and ZooKeeper logins; create the passwords", Destination: &secure},
 		},
 		Action: func(c *cli.Context) error {
 			var text bytes.Buffer

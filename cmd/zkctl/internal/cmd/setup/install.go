@@ -48,20 +48,13 @@ func (o *installOptions) flags() []cli.Flag {
 	)
 }
 
-// installDescription is the description of install and plan.
-const installDescription = "Hosts of another architecture need a zkctl for it: name it with --binary.\n\n" +
-	"With --take-over, the ensemble serves the ZooKeeper data that another installation left, and its zoo.cfg is replaced. " +
-	"With --ignore-data, it starts without old data; nothing is deleted. " +
-	"--start-empty accepts that the servers were started before and that their data are gone."
-
 // InstallCommand returns zkctl install.
 func InstallCommand(env cmdutil.Environment) *cli.Command {
 	o := &installOptions{Options: hostrun.Options{Env: env, Command: "install"}}
 	return &cli.Command{
 		Name: "install", Usage: "install or update the ensemble; changes only what differs",
-		Description: installDescription,
-		Flags:       append(o.flags(), o.YesFlag(), o.DryRunFlag()),
-		Action:      hostrun.NoArguments("install", hostrun.NameInventory, o.run),
+		Flags:  append(o.flags(), o.YesFlag(), o.DryRunFlag()),
+		Action: hostrun.NoArguments("install", hostrun.NameInventory, o.run),
 	}
 }
 

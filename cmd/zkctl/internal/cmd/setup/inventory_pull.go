@@ -32,13 +32,10 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 	o := &pullOptions{Options: hostrun.Options{Env: env}}
 	return &cli.Command{
 		Name: "pull", Usage: "print the inventory that was applied to a host", ArgsUsage: "[USER@]HOST[:PORT]",
-		Description: "Every host of an ensemble has its inventory, without comments. Secrets are replaced by " +
-			"environment variables. The login uses ~/.ssh/config, and sudo unless the user is root; $ZKCTL_SUDO_PASSWORD may have its password. " +
-			"localhost stands for this machine, without SSH.",
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "ensemble", Usage: "`NAME` or id, if the host has several ensembles", Destination: &o.ensemble},
+			&cli.StringFlag{Name: "ensemble", Usage: "`NAME` name or id, if the host has several ensembles", Destination: &o.ensemble},
 			&cli.IntFlag{Name: "revision", Usage: "`N` print this revision instead of the last", Destination: &o.revision, Action: cmdutil.InRange("revision", 1, 0)},
-			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for the login", Destination: &o.identity, TakesFile: true},
+			&cli.StringFlag{Name: "identity-file", Usage: "`FILE` private key for SSH", Destination: &o.identity, TakesFile: true},
 			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.AcceptNew},
 			o.Output.Flag(),
 		},

@@ -40,8 +40,6 @@ func inventoryTargets(env cmdutil.Environment) *cli.Command {
 	var out ui.Output
 	return &cli.Command{
 		Name: "targets", Usage: "print the servers as targets for Prometheus's file discovery", ArgsUsage: "[FILE ... | DIR]",
-		Description: "Each FILE, and each inventory in DIR, is one ensemble. The files of -i are merged into one. " +
-			"The targets have the labels that the alert rules and the dashboard need. No host is asked.",
 		Flags: []cli.Flag{target.InventoryFlag(&merged), out.FlagWithDefault(ui.OutputJSON)},
 		Action: func(c *cli.Context) error {
 			ensembles, err := ensembleFiles(env, c.Args().Slice(), &merged)

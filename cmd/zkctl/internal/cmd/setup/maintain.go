@@ -10,20 +10,16 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 )
 
-const restartDescription = "--run and --reboot patch the hosts. For each host, the leader's last, zkctl stops its servers, runs the command, reboots, " +
-	"and waits until they have caught up. The command runs with /bin/sh, as root if zkctl is root there, and gets no input. " +
-	"If it fails, a host does not return, or the others lose their quorum, the other hosts are not touched. For three days, the same zkctl command continues where it ended."
-
 // maintenanceFlags returns the flags of a restart that works on whole hosts.
 func (o *serviceOptions) maintenanceFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringSliceFlag{Name: "run", Usage: "`COMMAND` run it on each host while its server is down"},
-		&cli.DurationFlag{Name: "run-timeout", Usage: "`TIME` after which that command is stopped", Value: time.Hour, Destination: &o.job.RunTimeout,
+		&cli.StringSliceFlag{Name: "run", Usage: "`COMMAND` run this on each host while its server is down"},
+		&cli.DurationFlag{Name: "run-timeout", Usage: "`TIME` time limit for the command of --run", Value: time.Hour, Destination: &o.job.RunTimeout,
 			Action: target.Positive("run-timeout")},
 		&cli.BoolFlag{Name: "reboot", Usage: "reboot each host while its server is down", Destination: &o.job.Reboot},
-		&cli.DurationFlag{Name: "reboot-timeout", Usage: "`TIME` how long a host may be gone", Value: 15 * time.Minute, Destination: &o.job.RebootTimeout,
+		&cli.DurationFlag{Name: "reboot-timeout", Usage: "`TIME` how long a reboot may take", Value: 15 * time.Minute, Destination: &o.job.RebootTimeout,
 			Action: target.Positive("reboot-timeout")},
-		&cli.BoolFlag{Name: "start-over", Usage: "repeat the hosts that an interrupted roll finished", Destination: &o.job.StartOver},
+		&cli.BoolFlag{Name: "start-over", Usage: "repeat the hosts that an interrupted run finished", Destination: &o.job.StartOver},
 	}
 }
 

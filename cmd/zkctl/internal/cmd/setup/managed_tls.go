@@ -35,17 +35,10 @@ func tlsSwitch(env cmdutil.Environment, on bool) *cli.Command {
 	o := &installOptions{Options: hostrun.Options{Env: env, Command: "tls-disable"}}
 	c := &cli.Command{
 		Name: "disable", Usage: "go back to connections without TLS, without an outage",
-		Description: "This sets tls.managed: false in the inventory and installs it. The servers restart one after another, three times.\n\n" +
-			"The port for clients with TLS closes: move the clients first.",
 	}
 	if on {
 		o.Command = "tls-enable"
 		c.Name, c.Usage = "enable", "create certificates and switch TLS on, without an outage"
-		c.Description = "This sets tls.managed: true in the inventory and installs it. zkctl creates a certificate authority on this machine, " +
-			"beside the inventory. Each host creates its own key, which never leaves it.\n\n" +
-			"The servers restart one after another, three times: first they accept TLS, then they connect with it, and then they refuse other servers without it. " +
-			"Clients get a port with TLS. The port without it stays open until ports.secureOnly is set.\n\n" +
-			"If the command is interrupted, run it again, or zkctl install."
 	}
 	other := []string{"only", "take-over", "ignore-data", "start-empty"} // they are for other uses of install
 	c.Flags = append(slices.DeleteFunc(o.flags(), func(f cli.Flag) bool { return slices.Contains(other, f.Names()[0]) }), o.YesFlag(), o.DryRunFlag())
@@ -147,15 +140,10 @@ func tlsRotate(env cmdutil.Environment) *cli.Command {
 	var r rotateOptions
 	return &cli.Command{
 		Name: "rotate", Usage: "create new keys and certificates; no server restarts",
-		Description: "Each host creates a new key, and the server uses it within seconds. With --due, only certificates with less " +
-			"than a third of their life left are renewed, so that the command can run every week from cron. zkctl install renews them too. " +
-			"With tls.servers, the command copies those of your own certificates that have changed.\n\n" +
-			"The certificate authority is replaced in three steps: --authority, --authority --switch, and --authority --finish. " +
-			"Each says what the clients need before the next one, and can be repeated. The former key is not needed.",
 		Flags: append(o.Flags(), o.YesFlag(), o.DryRunFlag(),
 			&cli.BoolFlag{Name: "due", Usage: "renew only certificates that expire soon", Destination: &r.due},
-			&cli.BoolFlag{Name: "authority", Usage: "create a new authority, and trust both", Destination: &r.authority},
-			&cli.BoolFlag{Name: "switch", Usage: "with --authority: use the new one", Destination: &r.switches},
+			&cli.BoolFlag{Name: "authority", Usage: "create a new certificate authority", Destination: &r.authority},
+			&cli.BoolFlag{Name: "switch", Usage: "with --authority: use the new authority", Destination: &r.switches},
 			&cli.BoolFlag{Name: "finish", Usage: "with --authority: stop trusting the former one", Destination: &r.finishes}),
 		Action: hostrun.NoArguments("tls rotate", hostrun.NameInventory, func(ctx context.Context) error {
 			step, err := r.step()
@@ -215,8 +203,7 @@ func tlsStatus(env cmdutil.Environment) *cli.Command {
 	o := &hostrun.Options{Env: env, Command: "tls-status", SkipAway: true}
 	return &cli.Command{
 		Name: "status", Usage: "show which connections use TLS, and when certificates expire",
-		Description: "Exits 3 if a certificate must be renewed or cannot be used, if the servers are not as the inventory says, or while the authority is being replaced.",
-		Flags:       o.FlagsWithout("only", "timeout", "break-lock", "revert", "verbose"),
+		Flags: o.FlagsWithout("only", "timeout", "break-lock", "revert", "verbose"),
 		Action: hostrun.NoArguments("tls status", hostrun.NameInventory, func(ctx context.Context) error {
 			if err := cmdutil.UseDefaultInventory(o.Env, &o.Inventories); err != nil {
 				return err

@@ -46,10 +46,6 @@ func MigrateCommand(env cmdutil.Environment, diagnose Doctor) *cli.Command {
 	o := &migrateOptions{Options: hostrun.Options{Env: env, Command: "migrate"}, diagnose: diagnose}
 	return &cli.Command{
 		Name: "migrate", Usage: "replace Apache ZooKeeper's servers with zkctl's, or go back",
-		Description: "Takes an inventory that zkctl adopt wrote. It lists what becomes of each old setting, makes a backup, and replaces one server " +
-			"at a time, the leader last. After each server it compares the trees, and changes engine in the inventory. If a server fails or refuses a client, " +
-			"the old one is put back. Run the command again after an interruption. With --only, it migrates one server as a trial.\n\n" +
-			"Until --finish, the ensemble refuses operations that the old version did not offer, so that --back stays possible.",
 		Flags: append(o.Flags(),
 			&cli.StringSliceFlag{Name: "accept", Usage: "`KEY` accept what the plan refuses; repeatable", Destination: &o.accept},
 			&cli.BoolFlag{Name: "back", Usage: "go back to Apache ZooKeeper", Destination: &o.back},

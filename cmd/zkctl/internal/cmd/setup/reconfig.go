@@ -34,12 +34,6 @@ func ReconfigCommand(env cmdutil.Environment) *cli.Command {
 	o := &reconfigOptions{Options: hostrun.Options{Env: env, Command: "reconfig", SkipAway: true}}
 	return &cli.Command{
 		Name: "reconfig", Usage: "change the members of a running ensemble to those of the inventory",
-		Description: "The servers need reconfigEnabled. Run zkctl install first: it starts new " +
-			"servers, which follow without a vote until this command adds them. Removed " +
-			"servers keep running without a vote until you stop them.\n\n" +
-			"The command needs write permission on /zookeeper/config, which only the super " +
-			"user has by default. Without auth.superUser in the inventory, name a file with --auth-file that holds one line such as " +
-			"digest:super:PASSWORD.",
 		Flags: append(o.FlagsWithout("only"), o.YesFlag(),
 			o.AuthFlag(), o.DryRunFlag()),
 		Action: hostrun.NoArguments("reconfig", hostrun.NameInventory, func(ctx context.Context) error {

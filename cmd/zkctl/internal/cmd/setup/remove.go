@@ -17,12 +17,6 @@ func RemoveCommand(env cmdutil.Environment) *cli.Command {
 	o.edit = inventory.RemoveHost
 	return &cli.Command{
 		Name: "remove", Usage: "remove a host from the running ensemble and from the inventory", ArgsUsage: "HOST",
-		Description: "The server stops, the others get a member list without it, one after another, " +
-			"and its installation is removed. Its data stays on the host. If another server " +
-			"has to take over the lead, that happens before the member lists change.\n\n" +
-			"A host that does not answer can be removed too. If the command is interrupted, " +
-			"run it again.\n\n" +
-			"Servers with reconfigEnabled need auth.superUser or --auth-file, as for zkctl reconfig.",
 		Flags: o.flags(o.AuthFlag()),
 		Action: func(c *cli.Context) error {
 			if c.Args().Len() != 1 {

@@ -16,9 +16,6 @@ func RenameCommand(env cmdutil.Environment) *cli.Command {
 	o := newHostChange(env, "rename", "Rename %s?")
 	return &cli.Command{
 		Name: "rename", Usage: "give a host another name; its server keeps id and data", ArgsUsage: "OLD NEW",
-		Description: "The server restarts once, because its service has the name too. If its " +
-			"directories contain {name}, the data moves to the new ones.\n\n" +
-			"If the command is interrupted, run it again.",
 		Flags: o.flags(),
 		Action: func(c *cli.Context) error {
 			if c.Args().Len() != 2 {

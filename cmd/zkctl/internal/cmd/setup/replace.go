@@ -20,14 +20,7 @@ func ReplaceCommand(env cmdutil.Environment) *cli.Command {
 	address := ""
 	return &cli.Command{
 		Name: "replace", Usage: "install a server again that has lost its machine or disk", ArgsUsage: "HOST",
-		Description: "The server keeps its name and id. It starts empty, and copies the data from the " +
-			"others before it votes.\n\n" +
-			"With --address, it moves to a new machine: the former one is stopped and " +
-			"uninstalled if it answers, and the others learn the new address, one after " +
-			"another. Without --address, the same machine is installed again.\n\n" +
-			"If the command is interrupted, run it again.\n\n" +
-			"With --address, servers with reconfigEnabled need auth.superUser or --auth-file, as for zkctl reconfig.",
-		Flags: o.flags(o.AuthFlag(), &cli.StringFlag{Name: "address", Usage: "`ADDRESS` of the new machine", Destination: &address}),
+		Flags: o.flags(o.AuthFlag(), &cli.StringFlag{Name: "address", Usage: "`ADDRESS` address of the new machine", Destination: &address}),
 		Action: func(c *cli.Context) (err error) {
 			if c.Args().Len() != 1 {
 				return cmdutil.Usagef("replace takes one host: zkctl replace HOST --address NEW -i hosts.yaml")

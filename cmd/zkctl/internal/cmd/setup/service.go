@@ -44,7 +44,7 @@ func RestartCommand(env cmdutil.Environment) *cli.Command {
 
 func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage string) *cli.Command {
 	o := &serviceOptions{Options: hostrun.Options{Env: env, Command: verb, SkipAway: true}}
-	flags, description := o.Flags(), ""
+	flags := o.Flags()
 	if action == install.StartServers {
 		flags = append(flags, o.StartEmptyFlag(), hostrun.UnaskedFlag())
 	} else {
@@ -54,7 +54,6 @@ func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage 
 		flags = append(flags, &cli.BoolFlag{Name: "at-once", Usage: "stop all, then start all; interrupts the service", Destination: &o.atOnce}, o.CloseFlag())
 		flags = append(flags, o.RescueFlags("save the data of servers whose files are gone")...)
 		flags = append(flags, o.maintenanceFlags()...)
-		description = restartDescription
 	}
 	run := hostrun.NoArguments(verb, "name the inventory with -i, and single hosts with --only", func(ctx context.Context) error {
 		if o.Rescue && o.atOnce {
@@ -67,7 +66,7 @@ func serviceCommand(env cmdutil.Environment, action install.Action, verb, usage 
 		return o.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, action, report) })
 	})
 	return &cli.Command{
-		Name: verb, Usage: usage, Description: description, Flags: append(flags, o.DryRunFlag()),
+		Name: verb, Usage: usage, Flags: append(flags, o.DryRunFlag()),
 		Action: func(c *cli.Context) error {
 			if err := o.checkMaintenance(c); err != nil {
 				return err

@@ -31,23 +31,17 @@ type UpgradeReport struct {
 
 func UpgradeCommand(env cmdutil.Environment) *cli.Command {
 	o := &upgradeOptions{Options: hostrun.Options{Env: env, Command: "upgrade"}}
-	return o.make("replace zkctl on the hosts, one server after the other",
-		"Each server restarts with this zkctl, or with the one that --binary names: observers and followers first, the leader last. "+
-			"The next one follows when the server serves again. The configuration does not change; zkctl install does that.\n\n"+
-			"If a server does not serve with the new version, the others keep the old one. Run the command again to go on, or zkctl rollback to go back.",
-		o.BinaryFlag("binary to install"), o.DowngradeFlag())
+	return o.make("replace zkctl on the hosts, one server after the other", o.BinaryFlag("binary to install"), o.DowngradeFlag())
 }
 
 func RollbackCommand(env cmdutil.Environment) *cli.Command {
 	o := &upgradeOptions{Options: hostrun.Options{Env: env, Command: "rollback"}}
-	return o.make("go back to the zkctl before the last upgrade",
-		"Each host keeps the program that an upgrade or install replaced, as zkctl.previous. "+
-			"The servers restart with it one after the other, the leader last. A second rollback changes nothing.")
+	return o.make("go back to the zkctl before the last upgrade")
 }
 
-func (o *upgradeOptions) make(usage, description string, flags ...cli.Flag) *cli.Command {
+func (o *upgradeOptions) make(usage string, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
-		Name: o.Command, Usage: usage, Description: description,
+		Name: o.Command, Usage: usage,
 		Flags: append(append(o.Flags(), flags...), o.LockoutFlag(), o.CloseFlag(), o.YesFlag(), o.DryRunFlag()),
 		Action: hostrun.NoArguments(o.Command, hostrun.NameInventory, func(ctx context.Context) error {
 			report := &UpgradeReport{}
