@@ -17,7 +17,9 @@ $(for i in 1 2 3; do echo "  - {name: zk$i, address: 127.0.0.1, ports: {client: 
 EOF
 zkctl install --yes >/dev/null
 zkctl bench --warmup 0s --duration 20s --connections 16 --window 32 set
-zkctl bench --warmup 0s --duration 3s --connections 16 --window 32 get mix create
+zkctl bench --warmup 0s --duration 3s --connections 16 --window 32 get mix
+zkctl bench --warmup 0s --duration 8s --connections 16 --window 32 create
+zkctl bench --warmup 0s --duration 5s --connections 1 set
 zkctl bench --warmup 0s --duration 2s mix multi watch session
 
 for file in "$work"/zk?/zkdata/zookeeper_server.pid; do kill -USR2 "$(cat "$file")"; done
