@@ -145,7 +145,7 @@ matrix: ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
 fuzz: ## each fuzz target for FUZZTIME (5s)
 
-bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl beside Apache ZooKeeper, about 20 minutes for the page on a quiet machine
+bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl compared with Apache ZooKeeper and etcd, about 25 minutes for the page on a quiet machine
 	go test -run '^$$' -bench . -benchmem ./pkg/...
 	go run ./tools/bench -docs docs/reference
 

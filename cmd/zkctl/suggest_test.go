@@ -39,7 +39,7 @@ func TestAdviceQuotesNames(t *testing.T) {
 	observe.WriteParagraph(&wrapped, "try: ", strings.Repeat("word ", 9)+"zkctl recover -i "+oddQuoted)
 	for _, c := range [][2]string{
 		{server.NextCommand(oddName), "zkctl server start --config " + oddQuoted},
-		{server.NextCommand(written), "--only '`a`' -i hosts.yaml, where the inventory of '$(b)' is"},
+		{server.NextCommand(written), "--only '`a`' -i hosts.yaml, on the machine that has the inventory of '$(b)'"},
 		{problem.Remedy(server.Advise(syscall.ENOSPC, &config.Config{File: oddName})), "--config " + oddQuoted},
 		{advice.Shell(inventory.Server{SSH: inventory.Login{User: `corp\ops`, Address: "zk1"}}), `ssh -t 'corp\ops@zk1' sudo`},
 		{wrapped.String(), oddQuoted},

@@ -301,7 +301,7 @@ func (o *supportOptions) words(ctx context.Context, targets []target.Target, fol
 		failed := 0
 		for _, word := range sendable() {
 			if failed == 2 { // the server hangs, and every word takes as long as --timeout
-				o.lack(t.Name, "the words from "+word+" on", errors.New("the server did not answer the ones before"))
+				o.lack(t.Name, "the four-letter words from "+word+" on", errors.New("the server did not answer the ones before"))
 				break
 			}
 			switch {
@@ -327,7 +327,7 @@ func (o *supportOptions) words(ctx context.Context, targets []target.Target, fol
 			}
 		}
 		if len(hidden) > 0 {
-			o.bundle.Lacks(t.Name, "the words "+strings.Join(hidden, ", "), errors.New("not in "+target.WhitelistKey))
+			o.bundle.Lacks(t.Name, "the four-letter words "+strings.Join(hidden, ", "), errors.New("not in "+target.WhitelistKey))
 		}
 	})
 }

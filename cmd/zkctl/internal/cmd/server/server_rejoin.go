@@ -158,7 +158,7 @@ func NextCommand(path string) string {
 	if err == nil {
 		line, _, _ := strings.Cut(string(text), "\n")
 		if n, _ := fmt.Sscanf(line, "# Written by zkctl for server %s of ensemble %s", &name, &ensemble); n == 2 {
-			return "zkctl start --only " + shellquote.Word(name) + " -i hosts.yaml, where the inventory of " + shellquote.Word(strings.TrimSuffix(ensemble, ".")) + " is"
+			return "zkctl start --only " + shellquote.Word(name) + " -i hosts.yaml, on the machine that has the inventory of " + shellquote.Word(strings.TrimSuffix(ensemble, "."))
 		}
 	}
 	return "zkctl server start --config " + shellquote.Word(path)
