@@ -94,21 +94,27 @@ func setupScript(env *testscript.Env) error {
 	env.Setenv("ZOOCFGDIR", "")
 	env.Setenv("ZKCTL_ZOOCFG", "")
 	work := env.WorkDir
-	env.Defer(func() { stopServers(env.T(), work) })
+	env.Defer(func() {
+		if err := stopServers(work); err != nil {
+			env.T().Log(err)
+		}
+	})
 	return nil
 }
 
 // stopServers stops all servers with a pid file below dir.
-func stopServers(t testscript.T, dir string) {
+func stopServers(dir string) error {
+	var errs []error
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || filepath.Ext(path) != ".pid" {
 			return nil
 		}
 		if _, _, err := daemon.Stop(context.Background(), path, 10*time.Second); err != nil {
-			t.Log("stop the server of", path, err)
+			errs = append(errs, fmt.Errorf("stop the server of %s: %w", path, err))
 		}
 		return nil
 	})
+	return errors.Join(errs...)
 }
 
 func takePort(ts *testscript.TestScript) int {
