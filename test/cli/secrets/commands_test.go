@@ -59,9 +59,8 @@ func commands(t *testing.T) map[string]bool {
 	all := make(map[string]bool)
 	for _, section := range regexp.MustCompile(`(?m)^#+ zkctl `).Split(string(page), -1)[1:] {
 		name, text, _ := strings.Cut(section, "\n")
-		all[name] = strings.Contains(text, "--output FORMAT")
-		if group, _, ok := strings.Cut(name, " "); ok {
-			delete(all, group) // it only prints its help
+		if !strings.Contains(text, "zkctl "+name+" COMMAND\n") { // a group only prints its help
+			all[name] = strings.Contains(text, "--output FORMAT")
 		}
 	}
 	return all
@@ -70,7 +69,7 @@ func commands(t *testing.T) map[string]bool {
 // commandOf returns the command of a line, or "".
 func commandOf(all map[string]bool, line string) string {
 	words := strings.Fields(line)
-	for n := min(2, len(words)); n > 0; n-- {
+	for n := min(3, len(words)); n > 0; n-- {
 		name := strings.Join(words[:n], " ")
 		if _, ok := all[name]; ok {
 			return name
@@ -100,8 +99,7 @@ func (w *world) runRows(list []row) {
 	all := commands(w.t)
 	for i, r := range list {
 		name, formats := commandOf(all, r.line), []string{""}
-		// lock and elect have formats only for their lists.
-		if all[name] && !r.once && !strings.Contains(r.line, " -- ") {
+		if all[name] && !r.once {
 			formats = append(formats, " -o json", " -o yaml")
 		}
 		if r.costly && !*allFormats {

@@ -75,7 +75,7 @@ func ensembleRows() []row {
 		"tls rotate --dry-run", "uninstall --diff --dry-run", "stop --dry-run", "start --dry-run", "restart --dry-run",
 	), rows(
 		"status --wide", "top --batch --count 1", "leader", "leader move --dry-run", "clients --wide", "sessions --wide", "watches", "ping --count 1",
-		"purge --dry-run -i hosts.yaml", "4lw conf", "4lw envi",
+		"purge --dry-run -i hosts.yaml", "4lw conf", "4lw envi", "clients balance --dry-run",
 		"znode create -s /app/n-", "znode whoami", "znode whoami --auth-file login", "znode config", "znode ls -R /", "znode ls2 /", "znode get -s /app", "znode set /app x",
 		"znode getAcl /app", "znode setAcl /app sasl:app:cdrwa", "znode getAllChildrenNumber /", "znode stat /app", "znode sync", "znode tree /", "znode du /",
 		"znode find /", "znode edit /app", "znode export /app export.json", "znode diff /app export.json", "znode import export.json /imported",
@@ -98,6 +98,8 @@ func ensembleRows() []row {
 		{line: "recover --dry-run", costly: true, status: []int{1}},     // the ensemble has a quorum
 		{line: "tls disable --dry-run", costly: true, status: []int{1}}, // the inventory names ports for TLS
 		{line: "backup -i hosts.yaml --to backups", costly: true},
+		{line: "backup list backups"},
+		{line: "backup verify hosts.yaml", status: []int{1}}, // it is no backup
 		{line: "znode log -R --diff /app", costly: true},
 		{line: "znode get --at now /app", costly: true},
 		{line: "znode restore --dry-run --at now /app", costly: true},

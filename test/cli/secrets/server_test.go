@@ -61,10 +61,11 @@ func serverRows() []row {
 		{line: "server stop"},
 	}, rows(
 		"txnlog dump --data data", "txnlog verify data", "txnlog stats data", "txnlog cut --zxid 2 --dry-run data", "snapshot dump --data data", "snapshot verify data",
-		"snapshot stats data", "snapshot diff data/version-2/snapshot.0 data/version-2/snapshot.0", "server replaced list", "purge --dry-run -c zoo.cfg",
+		"snapshot stats data", "snapshot diff data/version-2/snapshot.0 data/version-2/snapshot.0", "server replaced", "server replaced list", "purge --dry-run -c zoo.cfg",
 	), []row{
 		{line: "snapshot create data --to snapshots", once: true},
 		{line: "server rejoin --dry-run", status: []int{1}}, // it is not a member of an ensemble
+		{line: "server replaced restore none --yes", status: []int{1}},
 		{line: "server force-new-ensemble --yes", status: []int{1}},
 		{line: "server restore --yes data/version-2/snapshot.0", status: []int{1}},
 	})

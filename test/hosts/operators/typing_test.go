@@ -93,7 +93,8 @@ func verb(line string) string {
 // confirmed adds the flags with which a command does not ask, and does not wait long for servers that cannot serve.
 func (w *world) confirmed(line string) string {
 	name := strings.TrimSuffix(verb(line), " move")
-	if name != "" && w.tools.knows(w.t, name, "--yes") && !strings.Contains(line, "--yes") {
+	// Up to 0.5.0, the flags of leader move are in the help of leader.
+	if name != "" && (w.tools.knows(w.t, name, "--yes") || w.tools.knows(w.t, verb(line), "--yes")) && !strings.Contains(line, "--yes") {
 		line += " --yes"
 	}
 	if name != "" && w.tools.knows(w.t, name, "how long servers may take") && !strings.Contains(line, "--timeout") {

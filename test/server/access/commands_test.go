@@ -84,7 +84,7 @@ func TestEveryCommandHasARow(t *testing.T) {
 	overview, _, _ := strings.Cut(help(), "zkctl help TOPIC") // the topics are no commands
 	for _, name := range matches(listed, overview) {
 		text := help(name)
-		if _, list, ok := strings.Cut(text, "\nCommands:\n"); ok {
+		if _, list, ok := strings.Cut(text, "\nCommands:\n"); ok && !strings.Contains(text, "\nFlags:\n") { // a group, such as znode
 			for _, below := range matches(listed, list) {
 				if strings.Contains(help(name, below), "--auth-file") {
 					names = append(names, name+" "+below)
