@@ -162,8 +162,8 @@ func (l *muxLink) err() error {
 }
 
 // channel opens one. ctx limits only that. The channel ends with the link, or with release.
-func (l *muxLink) channel(ctx context.Context, kind uint32, body []byte, files int) (ch *muxChannel, release func() error, err error) {
-	ch = &muxChannel{}
+func (l *muxLink) channel(ctx context.Context, kind uint32, body []byte, files int) (_ *muxChannel, release func() error, err error) {
+	ch := &muxChannel{} // not a named result: the callbacks may run after a return of nil
 	if ch.control, err = l.connect(); err != nil {
 		return nil, nil, err
 	}

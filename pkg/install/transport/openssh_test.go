@@ -5,14 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/zkctl/zkctl/internal/askpass"
 	"github.com/zkctl/zkctl/internal/lists"
@@ -22,7 +26,6 @@ import (
 	"github.com/zkctl/zkctl/test/freeport"
 	"github.com/zkctl/zkctl/test/kdc"
 	"github.com/zkctl/zkctl/test/need"
-	"golang.org/x/crypto/ssh"
 )
 
 func TestMain(m *testing.M) {
@@ -246,5 +249,31 @@ func TestOpenSSHPassphrase(t *testing.T) {
 			c.opts.Prompter = Remember(&fakePrompter{answers: map[QuestionKind][]string{kind: {"wrong", "secret"}}}, false)
 			works(t, c.mustDial(t, c.sshd(t, nil).target("")))
 		})
+	}
+}
+
+// The callback that ends a canceled request may run after that request has failed.
+func TestOpenSSHCanceledWhileItFails(t *testing.T) {
+	socket := filepath.Join(t.TempDir(), "s")
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: socket})
+	must(t, err)
+	defer func() { must(t, listener.Close()) }()
+	go func() { // a stand-in for a master that ends after its greeting
+		for {
+			conn, err := listener.AcceptUnix()
+			if err != nil {
+				return
+			}
+			_, _, _, _ = muxConn{conn}.receive()
+			_ = errors.Join(muxConn{conn}.send(muxHello, muxVersion, nil), conn.Close()) // the request must fail anyway
+		}
+	}()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	l := &muxLink{master: &master{socket: socket}, life: ctx}
+	for range 200 {
+		if _, err := l.forward(ctx, "localhost:1"); !errors.Is(err, context.Canceled) {
+			t.Fatal(err)
+		}
 	}
 }
