@@ -316,7 +316,7 @@ func (e *examples) interrupt(line, text string, meanwhile ...string) {
 	e.t.Helper()
 	out, err := os.Create(e.home + "/output")
 	testutil.Must(e.t, err)
-	defer out.Close()
+	defer func() { testutil.Must(e.t, out.Close()) }()
 	cmd := e.command("exec " + line)
 	cmd.Stdout, cmd.Stderr = out, out
 	_, err = cmd.StdinPipe() // the input stays open
