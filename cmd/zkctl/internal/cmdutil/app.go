@@ -69,6 +69,12 @@ func (e StatusError) Unwrap() error { return e.Err }
 
 // Run runs the command that args name, prints its error, and returns the exit status.
 func Run(ctx context.Context, app *cli.App, args []string, env Environment) int {
+	if end := slices.Index(args, "--"); end >= 0 && args[len(args)-1] == CompletionFlag { // urfave/cli would run the command
+		if end < len(args)-2 {
+			return ExitOK // the shell completes file names
+		}
+		args = append(args[:end:end], CompletionFlag) // "--" is the beginning of a flag
+	}
 	if topic, ok := askedTopic(args); ok {
 		fmt.Fprintln(env.Stdout, Wrap(topic.Text))
 		return ExitOK
@@ -134,7 +140,7 @@ func newApp(env Environment, commands []*cli.Command, needsHelp func(*cli.Comman
 	app := &cli.App{
 		Name:      "zkctl",
 		Usage:     "run a ZooKeeper ensemble on your own machines",
-		UsageText: "zkctl COMMAND [flags]\n\nStart with: zkctl init > hosts.yaml, then zkctl install -i hosts.yaml",
+		UsageText: "zkctl COMMAND [flags]\n\nStart with: zkctl init HOST... > hosts.yaml, then zkctl install -i hosts.yaml",
 		Version:   env.Build.Version,
 		Writer:    env.Stdout,
 		ErrWriter: env.Stderr,
