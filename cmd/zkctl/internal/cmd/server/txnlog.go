@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -394,6 +395,9 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	if err == nil && !o.dryRun {
 		r, err = inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), Now: time.Now()})
 	}
+	for _, dir := range c.Args().Slice() { // even a dry run creates the lock files
+		err = cmp.Or(err, keepOwner(dir))
+	}
 	if r == nil {
 		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + "; nothing was changed"}
 	}
@@ -401,6 +405,15 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", humanize.Count(r.Lost, "transaction"), r.Zxid), err)
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeCutReport(w, r) }), err)
+}
+
+// keepOwner is chownLikeDataDir for a path that names a data directory or its version-2. It leaves any other path alone.
+func keepOwner(dir string) error {
+	at, err := inspect.VersionDir(dir)
+	if err != nil || filepath.Base(at) != storage.VersionDir {
+		return err
+	}
+	return chownLikeDataDir([]string{filepath.Dir(at)})
 }
 
 // isWhole reports whether the logs in data directories have no damage. A torn end is none.
