@@ -54,6 +54,12 @@ func TestLocalServerWithLogins(t *testing.T) {
 		}
 	}
 
+	run(cmdutil.ExitOK, "znode setAcl /app/a world:anyone:cdrwa")
+	run(cmdutil.ExitOK, "backup --to .")
+	backups, _ := filepath.Glob(home + "/*.tar.gz") // the pattern is valid
+	match(t, "restore", run(cmdutil.ExitOK, "restore --yes "+strings.Join(backups, " ")), `To apply auth.acls after the restore: zkctl install`)
+	match(t, "install after it", run(cmdutil.ExitOK, "install --yes"), `set the ACL of /app/a`)
+
 	whole := env
 	env = env[:4]
 	if out := run(cmdutil.ExitFailed, "plan"); strings.Count(out, "ADMIN_PW is not set") != 1 {

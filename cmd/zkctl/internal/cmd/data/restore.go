@@ -122,14 +122,24 @@ func (o *restoreOptions) steps(ctx context.Context, s *hostrun.Session, b instal
 	if left != "" {
 		s.Console.Say("%s\n", left)
 	}
+	o.warnOfACLs(s)
 	if o.DryRun {
 		return nil
 	}
 	if err := o.consent(ctx, s, report.Ensemble, held); err != nil {
 		return err
 	}
+	defer o.warnOfACLs(s) // again, as the last line
 	return o.CarryOut(ctx, s, &report.Outcome, hostrun.Run{WholeStatus: true, Untimed: true,
 		Apply: func(ctx context.Context) (install.Result, error) { return s.Restore(ctx, report.Plan) }})
+}
+
+// warnOfACLs says that a backup can be older than the ACLs of the inventory.
+func (o *restoreOptions) warnOfACLs(s *hostrun.Session) {
+	if len(s.Servers()[0].Auth.ACLs) > 0 {
+		s.Console.Say("%s\n", advice.Complete("warning: the restored znodes have the ACLs of the backup, which may allow more than auth.acls. "+
+			"To apply auth.acls after the restore: zkctl install", o.Env.Inventory))
+	}
 }
 
 // isOtherEnsemble reports whether a backup is not of the ensemble with this name and id. Backups of earlier releases have no id.
@@ -172,7 +182,7 @@ func (o *restoreOptions) left(s *hostrun.Session, plan install.Plan) string {
 		return ""
 	}
 	return "\nnot restored: " + strings.Join(names, ", ") + ". A server that keeps its old data is not let in. For each of these, later:\n" +
-		advice.Complete("  run zkctl stop --only NAME, then zkctl server rejoin --yes on that host, then zkctl start --only NAME", o.Env.Inventory)
+		advice.Complete("  run zkctl stop --only NAME, then zkctl server rejoin --config ZOO.CFG --yes on that host, then zkctl start --only NAME", o.Env.Inventory)
 }
 
 // consent asks for permission. If the ensemble has data, the user must type its name.
