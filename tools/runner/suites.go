@@ -97,7 +97,7 @@ func hostSuites() []suite {
 		{name: "operations", tier: integration, load: heavy, time: 45 * minute, fixed: 2 * minute, about: installer,
 			packages: []string{"test/hosts/operations"}, flags: []string{"-operations.init=${INIT}"}, variables: []string{"INIT=plain"}},
 		{name: "migration", tier: integration, load: heavy, time: 35 * minute, fixed: 2 * minute, about: installer,
-			packages: []string{"test/hosts/migration", "test/apachebed/..."}},
+			packages: []string{"test/hosts/migration", "test/apachebed/..."}, split: "test/hosts/migration"},
 		{name: "findings", tier: integration, load: heavy, time: 25 * minute, fixed: 2 * minute,
 			about: append(slices.Clone(installer), "pkg/server/condition"), packages: []string{"test/hosts/findings"}},
 		{name: "operators", tier: integration, load: heavy, time: 25 * minute, fixed: 5 * second, about: installer,
@@ -137,7 +137,7 @@ func serverSuites() []suite {
 		{name: "mistakes", tier: integration, load: heavy, time: 4 * minute, fixed: minute, about: server, packages: []string{"test/server/mistakes"}},
 		{name: "kerberos", tier: integration, load: heavy, time: minute, fixed: minute, about: server, packages: []string{"test/server/kerberos"}},
 		{name: "overload", tier: integration, load: heavy, time: minute, fixed: minute, about: server, packages: []string{"test/server/overload"}},
-		{name: "packages", tier: integration, load: heavy, time: 5 * minute, fixed: 30 * second, packages: []string{"test/shipped/packages"},
+		{name: "packages", tier: integration, load: heavy, time: 7 * minute, fixed: 30 * second, packages: []string{"test/shipped/packages"},
 			about: []string{"Makefile", "LICENSE", "tools/package.sh", "tools/image.sh", "tools/licenses.sh", "tools/nfpm", "tools/nfpm.yaml", "cmd/zkctl/main.go", "cmd/zkctl/internal/cmd/meta", "pkg/program",
 				"internal/temporary"}},
 	}

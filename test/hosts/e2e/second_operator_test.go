@@ -33,10 +33,10 @@ func TestSecondOperator(t *testing.T) {
 			d.server("stop", 3)
 			must(t, os.RemoveAll(d.path(3, "")))
 			d.await("status", "DEGRADED", 1)
-			const add = "tls rotate --authority --only zk1,zk2"
-			says(t, d.run(1, "replace zk3 --yes").All(), add)
+			const add = " --authority --only zk1,zk2"
+			says(t, d.run(1, "replace zk3 --yes").All(), "zkctl tls rotate -i ", "hosts.yaml"+add)
 			d.write(keys, "3")
-			d.run(0, add+" --yes")
+			d.run(0, "tls rotate"+add+" --yes")
 			d.write(keys, "")
 			says(t, d.run(0, "replace zk3 --yes").All(), "the new authority signs", "3 of 3 servers serve")
 
