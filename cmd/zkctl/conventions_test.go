@@ -195,6 +195,9 @@ func (u commandUnderTest) checkInventory(t *testing.T) {
 		t.Errorf("the help of -i is %q", usage)
 	}
 	if dryRun {
+		if !slices.Contains(u.flag("dry-run").Names(), "n") {
+			t.Error("--dry-run has no -n")
+		}
 		line := append(slices.Clone(args), "--dry-run")
 		if name == "leader" {
 			line = append(line, "move")

@@ -21,7 +21,7 @@ var ErrCorrupt = errors.New("corrupt")
 var ErrDone = errors.New("the goal is reached")
 
 // Remedy is what to do about files that cannot be trusted.
-const Remedy = "restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin"
+const Remedy = "restore a backup only if this is a standalone server; in an ensemble, let this server copy the state from the leader: zkctl server rejoin"
 
 // End is the goal of a walk through all transactions.
 const End = math.MaxInt64

@@ -50,7 +50,7 @@ func readCommands() []command.Command {
 			Example: "ls -R /app",
 		}, statDepth),
 		{
-			Name: "ls2", Args: "PATH", Usage: "ls -s, by its old name", MinArgs: 1, MaxArgs: 2, JSON: []any{Listing{}, Event{}},
+			Name: "ls2", Args: "PATH", Usage: "list children with the metadata, like ls -s", MinArgs: 1, MaxArgs: 2, JSON: []any{Listing{}, Event{}},
 			Run: func(ctx context.Context, s *command.Session, a command.Args) error {
 				a.Options["s"] = ""
 				return ls(ctx, s, a)
@@ -61,7 +61,7 @@ func readCommands() []command.Command {
 			Name: "get", Args: "PATH", Usage: "print the data of a znode", MinArgs: 1, MaxArgs: 2, Run: get, JSON: []any{Znode{}, Event{}},
 			Options: append([]command.Option{stat, watch}, valueOptions()...),
 			Help: "On a terminal, characters that are not printable are shown by their number, and gzip is unpacked. " +
-				"In a file or pipe, the data is unchanged; text gets a newline at its end, as from zkCli.sh.",
+				"In a file or pipe, binary data is written unchanged, and text is followed by a newline, as in zkCli.sh.",
 			Example: "get --indent /app/config",
 		}, getDepth),
 		command.WithPast(command.Command{

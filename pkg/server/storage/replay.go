@@ -246,8 +246,7 @@ func (p *replay) handleDamage(l *LogReader, d *DamageError, f NamedFile, newest 
 }
 
 func (p *replay) lossError(d *DamageError, why string) error {
-	return fmt.Errorf("%w; this is no torn end, since %s (last zxid recovered 0x%x); restore a backup, or, in an ensemble, let this server copy the state from the leader: zkctl server rejoin",
-		d, why, p.Last)
+	return fmt.Errorf("%w; this is no torn end, since %s (last zxid recovered 0x%x); %s", d, why, p.Last, recoveryHint)
 }
 
 // checkDigest compares the tree with its recorded digest. It only warns, because the server decides whether it stops or

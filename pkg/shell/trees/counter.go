@@ -27,8 +27,9 @@ const (
 
 var countersOption = command.Option{Name: "counters", Value: "MODE", Usage: "keep or reset the counters of sequential znodes"}
 
-const countersHelp = "Sequential znodes go on with their numbers. Unless zkctl 0.4 or later leads, a child is created and deleted once for each number " +
-	"that was used. Above a million times, nothing is changed without --counters keep or --counters reset."
+const countersHelp = "New sequential znodes continue with the next number. If the leader is Apache ZooKeeper, or zkctl before 0.4, the command " +
+	"must raise the counter by creating and deleting a child once for each used number. If that takes more than a million steps, the command " +
+	"changes nothing, and asks you to choose --counters keep or --counters reset."
 
 // counterMode is the value of countersOption, or "".
 type counterMode string

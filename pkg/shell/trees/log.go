@@ -18,8 +18,8 @@ func logCommand() command.Command {
 		Name: "log", Args: "PATH", Usage: "show who changed a znode or a tree, and when",
 		Help: "Reads the committed changes from the snapshots and logs on the hosts, oldest first. It needs the same access " +
 			"to the hosts as zkctl backup, and ACLs do not apply. The znode need not exist any more.\n\n" +
-			"Many deletes or creates in a row by one session are one line. The last lines name the commands " +
-			"that undo the largest deletes, and a set or setAcl. The client is known if it is still connected, or if an audit log names it.\n\n" +
+			"Many deletes or creates in a row by one session are one line. The output ends with commands " +
+			"that undo the largest deletes, with one example each for a set and a setAcl. The client is known if it is still connected, or if an audit log names it.\n\n" +
 			"If the files do not reach back to --since, it shows the changes that they have, warns, and exits with status 3.",
 		Example: "log -R --since 2h /app",
 		JSON:    []any{logEntry{}},

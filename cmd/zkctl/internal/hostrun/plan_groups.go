@@ -220,7 +220,7 @@ func (g planGroup) differences(i int) string {
 			on.Add(p.name, line(p))
 		}
 		for _, l := range on.Keys {
-			out = append(out, strings.TrimPrefix(l, "+")+" on "+humanize.List(on.Values[l]))
+			out = append(out, strings.Trim(strings.TrimPrefix(l, "+"), " ,")+" on "+humanize.List(on.Values[l]))
 		}
 	}
 	if len(out) == 0 {

@@ -255,7 +255,7 @@ func load(env cmdutil.Environment, opts inventory.Options, paths []string) (*inv
 	}
 	inv, err := inventory.Load(opts, paths...)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, &problem.Problem{Err: err, Do: "correct the path, or write a new inventory with zkctl init > hosts.yaml"}
+		return nil, nil, &problem.Problem{Err: err, Do: "correct the path, or create a new inventory with zkctl init --file FILE HOST..."}
 	}
 	if err != nil {
 		return nil, nil, err

@@ -33,7 +33,7 @@ func configSetCommand(env cmdutil.Environment) *cli.Command {
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "prune", Usage: "delete znodes below PATH that have no file", Destination: &o.prune},
 			cmdutil.YesFlag("do not ask before znodes are deleted", &o.yes),
-			&cli.BoolFlag{Name: "dry-run", Usage: "only show the changes", Destination: &o.dryRun},
+			&cli.BoolFlag{Name: "dry-run", Aliases: []string{"n"}, Usage: "only show the changes", Destination: &o.dryRun},
 		}, o.client.CreatorFlags()...),
 		Action: func(c *cli.Context) error {
 			if c.NArg() != 2 {

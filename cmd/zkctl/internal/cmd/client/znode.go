@@ -66,6 +66,8 @@ func (o *znodeOptions) cli() *cli.Command {
 			out.Flags = append(out.Flags, &cli.StringFlag{Category: cmdutil.FlagGroupPast, Name: option.Name, Usage: "`" + option.Value + "` " + option.Usage, TakesFile: option.Value == "FILE"})
 		case option.Name == "yes":
 			out.Flags = append(out.Flags, cmdutil.YesFlag(option.Usage, nil))
+		case option.Name == "dry-run":
+			out.Flags = append(out.Flags, &cli.BoolFlag{Name: option.Name, Aliases: []string{"n"}, Usage: option.Usage})
 		case option.Value == "":
 			out.Flags = append(out.Flags, &cli.BoolFlag{Name: option.Name, Usage: option.Usage})
 		default:

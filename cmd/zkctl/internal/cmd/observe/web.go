@@ -43,7 +43,7 @@ type webOptions struct {
 func WebCommand(env cmdutil.Environment) *cli.Command {
 	o := &webOptions{readerOptions: readerOptions{Options: hostrun.Options{Env: env, Command: "web"}}}
 	return &cli.Command{
-		Name: "web", Usage: "open the web page of the ensemble in your browser",
+		Name: "web", Usage: "make the ensemble's web page available to your browser",
 		Flags: append(without(o.flags(), "output"),
 			&cli.IntFlag{Name: "port", Aliases: []string{"p"}, Usage: "`PORT` port to open on 127.0.0.1", DefaultText: fmt.Sprintf("%d, or any free one", webPort), Destination: &o.port, Action: cmdutil.InRange("port", 1, 65535)}),
 		Action: func(c *cli.Context) error {

@@ -24,7 +24,7 @@ func InitCommand(env cmdutil.Environment) *cli.Command {
 	var file string
 	var secure bool
 	return &cli.Command{
-		Name: "init", Usage: "write a commented example inventory", ArgsUsage: "[[USER@]HOST[:PORT] ...]",
+		Name: "init", Usage: "write an inventory for your hosts", ArgsUsage: "[[USER@]HOST[:PORT] ...]",
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "file", Aliases: []string{"f"}, Usage: "`FILE` write to this new file (default standard output)", Destination: &file, TakesFile: true},
 			&cli.BoolFlag{Name: "secure", Usage: "require TLS and ZooKeeper logins; create the passwords", Destination: &secure},

@@ -83,10 +83,10 @@ func (o *migrateOptions) showNext(s *hostrun.Session, report *MigrateReport) {
 		fmt.Fprintf(out, "\n%s migrates the other servers, and --back ends the trial.\n", command)
 	case !report.CanGoBack():
 		fmt.Fprintf(out, "\nAll servers are zkctl's. %s --back is refused until the warnings about the way back are resolved.\n", command)
-		fmt.Fprintf(out, "When you are sure that you stay: %s --finish\n", command)
+		fmt.Fprintf(out, "To make the migration final: %s --finish\n", command)
 	default:
 		fmt.Fprintf(out, "\nAll servers are zkctl's. They refuse operations that the old version did not offer, so that %s --back works.\n", command)
-		fmt.Fprintf(out, "When you are sure that you stay: %s --finish\n", command)
+		fmt.Fprintf(out, "To make the migration final: %s --finish\n", command)
 	}
 }
 
