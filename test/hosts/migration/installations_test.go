@@ -203,7 +203,7 @@ func TestWayBackIsCheckedFirst(t *testing.T) {
 	j.sh("zkctl adopt h1 | sed '/jute.maxbuffer/s/2097152/4194304/' >hosts.yaml")
 	j.expect(0, "migrate --dry-run --accept jute.maxbuffer", "--back would be refused", "jute.maxbuffer is not as in the old server's -D options")
 	j.sh("sed -i s/4194304/2097152/ hosts.yaml")
-	j.expect(0, "migrate --yes", "--back works")
+	j.expect(0, "migrate --yes", "so that you can go back")
 
 	// A configuration management system writes the old file again.
 	j.everywhere("sed -i /peerType/d " + j.oldConfig())

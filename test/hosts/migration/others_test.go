@@ -134,7 +134,7 @@ func TestRelativeDataDir(t *testing.T) {
 	j := startWith(t, apachebed.Options{}, `lines /opt/zk/conf/zoo.cfg $usual dataDir=data/zookeeper preAllocSize=1024
 unit /etc/systemd/system/zookeeper.service User=zk WorkingDirectory=/opt/zk 'ExecStart=/opt/zk/bin/zkServer.sh start-foreground'`)
 	j.sh("echo 'backup: {schedule: daily, dir: /var/backups/zk}' >>hosts.yaml")
-	j.expect(0, "migrate --yes", "--back works")
+	j.expect(0, "migrate --yes", "so that you can go back")
 	j.change("migrate --back --yes", oldServer, "try the purge and the backup")
 	j.expect(0, "purge --dry-run -o json", `"/opt/zk/data/zookeeper"`)
 	j.expect(0, "plan", "nothing to do")

@@ -14,14 +14,14 @@ func WaysBack() []WayBack {
 		{"an upgrade", "rollback", "nothing"},
 		{"a migration", "migrate --back", "nothing"},
 		{"a change of the inventory", "install --revert", "that change"},
-		{"deleted or changed znodes", "znode restore", "zxids, ephemerals"},
+		{"deleted or changed znodes", "znode restore", "ephemeral znodes"},
 		{"a running server's lost files", "restart --rescue", "nothing"},
 		{"one server's damaged data", "server rejoin", "nothing"},
 		{"one lost host or disk", "replace", "nothing"},
-		{"the loss of most servers", "recover", "what only they had"},
+		{"the loss of most servers", "recover", "maybe recent writes"},
 		{"the loss of all data", "restore", "writes since backup"},
 		{"the same, with no inventory", "server restore", "writes since backup"},
-		{"a wrong restore or cut", "server replaced restore", "writes since then"},
+		{"a wrong restore or txnlog cut", "server replaced restore", "writes since then"},
 	}
 }
 

@@ -85,7 +85,7 @@ func (o *migrateOptions) showNext(s *hostrun.Session, report *MigrateReport) {
 		fmt.Fprintf(out, "\nAll servers are zkctl's. %s --back is refused until the warnings about the way back are resolved.\n", command)
 		fmt.Fprintf(out, "To make the migration final: %s --finish\n", command)
 	default:
-		fmt.Fprintf(out, "\nAll servers are zkctl's. They refuse operations that the old version did not offer, so that %s --back works.\n", command)
+		fmt.Fprintf(out, "\nAll servers are zkctl's. Features that the old version lacks stay off, so that you can go back.\nTo go back: %s --back\n", command)
 		fmt.Fprintf(out, "To make the migration final: %s --finish\n", command)
 	}
 }
