@@ -74,7 +74,7 @@ func (s *Session) PlanAuthority(ctx context.Context, which authority.Step) (plan
 		return plan, "", err
 	}
 	if len(s.hosts.ChosenNames()) < len(s.hosts.Servers) {
-		return plan, "complete this step on the other hosts: run " + tlsplan.StepCommand(which) + " without --only", nil
+		return plan, "complete this step on the other hosts, without --only: run " + tlsplan.StepCommand(which), nil
 	}
 	if a, openErr := authority.Open(tls.AuthorityDir()); openErr == nil && which == authority.Add && a.Stage() == authority.Switch {
 		which = authority.Switch

@@ -66,9 +66,9 @@ func TestSecondOperatorReplacesMachine(t *testing.T) {
 
 	spare := hosts[3].Addr.String()
 	replace := []string{"replace", hosts[2].Name, "--address", spare, "-i", copied, "--yes"}
-	add := "tls rotate --authority --only " + hosts[0].Name + "," + hosts[1].Name
+	add := "tls rotate -i " + copied + " --authority --only " + hosts[0].Name + "," + hosts[1].Name
 	says(t, w.Exits(t, 1, replace...).Stderr, add)
-	w.OK(t, append(strings.Fields(add), "-i", copied, "--yes")...)
+	w.OK(t, append(strings.Fields(add), "--yes")...)
 	says(t, w.OK(t, replace...).All(), "the new authority signs", "3 of 3 servers serve")
 	says(t, w.OK(t, "znode", "get", "/a", "--servers", spare).Stdout, "kept")
 }
