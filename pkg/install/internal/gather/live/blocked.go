@@ -113,9 +113,9 @@ func (w *portWatch) ended() []string {
 }
 
 // cutOff reports whether a server cannot follow the leader. If there is none, it reports whether it can neither follow nor
-// lead any other.
+// lead any other. Only a closed port cuts a server off: a single one may still be loading its data.
 func (w *portWatch) cutOff(v inventory.Server, leader string) bool {
-	return !slices.ContainsFunc(w.Hosts.Servers, func(o inventory.Server) bool {
+	return len(w.blocks) > 0 && !slices.ContainsFunc(w.Hosts.Servers, func(o inventory.Server) bool {
 		if leader != "" {
 			return o.Name == leader && w.mayFollow(v, o)
 		}
