@@ -68,7 +68,9 @@ pidfile=$(head -n 1 "$data/zookeeper_server.pid" 2>/dev/null | tr -d '[:space:]'
 loaded= state=
 [ ! -d /run/systemd/system ] || for u in "$unit" $other; do
   [ -n "$u" ] || continue
-  state=$(TZ=UTC systemctl show -p LoadState,ActiveState,Result,MainPID,ExecMainPID,ExecMainStatus,NRestarts,ActiveExitTimestamp,DropInPaths "$u.service" 2>/dev/null)
+  state=$(TZ=UTC systemctl show -p LoadState,ActiveState,Result,MainPID,ExecMainPID,ExecMainStatus,NRestarts,ActiveExitTimestamp,DropInPaths,SourcePath "$u.service" 2>/dev/null)
+  # systemd generates a unit for zkctl's init script, but zkctl starts that server without it.
+  [ -n "$adopted" ] || [ "$u" != "$unit" ] || case $state in *SourcePath=/*) state=; break ;; esac
   case $state in *LoadState=loaded*) loaded=$u; break ;; *) state= ;; esac
 done
 
