@@ -30,7 +30,7 @@ func TestRepairAfterHostsReturn(t *testing.T) {
 	d.server("start", 2, 3)
 	d.write(deskLogins, "")
 	writePasswords(t, d.file, "1", "app")
-	says(t, d.run(1, "install --yes --revert --only zk1").All(), "were given up", "stop --revert --only zk2 --only zk3", "rejoin --force --yes")
+	says(t, d.run(1, "install --yes --revert --only zk1").All(), "were given up", "zkctl stop -i ", "hosts.yaml --revert --only zk2 --only zk3", "rejoin --force --yes")
 	says(t, d.run(0, "install --yes --revert").All(), "the data of zk2 were given up", "set the data of zk3 aside")
 	for id := 2; id <= 3; id++ {
 		testutil.GlobOne(t, d.path(id, "zkdata/damaged-*"))
