@@ -127,7 +127,7 @@ func serverSuites() []suite {
 			packages: []string{"test/server/interop"}, skip: matrixTests, split: "test/server/interop"},
 		{name: "applications", tier: integration, load: heavy, time: 20 * minute, fixed: minute, about: server,
 			packages: []string{"test/server/applications"}, skip: "^TestSpeed$", flags: []string{"-parallel=2"}},
-		{name: "faults", tier: integration, load: heavy, time: 6 * minute, fixed: 30 * second, about: server,
+		{name: "faults", tier: integration, load: heavy, time: 5 * minute, fixed: 30 * second, about: server,
 			packages: []string{"test/hosts/halfdead"}, skip: "^TestStability$", flags: []string{"-parallel=4"}},
 		{name: "nemesis", tier: integration, load: heavy, time: 12 * minute, fixed: minute, about: append(slices.Clone(server), "tools/datejumps"),
 			packages: []string{"test/server/checker"}, run: "^TestNemesis$",
