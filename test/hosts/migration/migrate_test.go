@@ -240,8 +240,8 @@ func (j *journey) runs(server string) {
 func (j *journey) runsOn(hosts []*testbed.Host, server string) {
 	j.t.Helper()
 	script := `ps -e -o comm=,args= | awk '$1 == "java" || $1 == "zkctl" && $3 == "server" { print $1 }'`
-	if j.watched { // a process that is about to refuse its configuration has no port
-		script = `ss -ltnp | grep -oE '"(java|zkctl)"' | tr -d '"' | sort -u`
+	if j.watched { // a process that is about to refuse its configuration has only a random port for JMX
+		script = `ss -ltnp 'sport < :32768' | grep -oE '"(java|zkctl)"' | tr -d '"' | sort -u`
 	}
 	for _, h := range hosts {
 		if got := harness.Exec(j.t, h, script); got != server {
