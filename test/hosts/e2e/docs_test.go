@@ -29,7 +29,8 @@ func examples(t *testing.T, page string) map[string][]example {
 			heading = strings.TrimLeft(line, "# ")
 		case !indented:
 		case strings.HasPrefix(code, "$ "), strings.HasPrefix(code, "bin/zkctl "):
-			all[heading] = append(found, example{command: strings.TrimPrefix(code, "$ ")})
+			code, _, _ = strings.Cut(code, "  # ") // a comment would hide the --dry-run that the fixture appends
+			all[heading] = append(found, example{command: strings.TrimSpace(strings.TrimPrefix(code, "$ "))})
 		case len(found) > 0:
 			found[len(found)-1].output = append(found[len(found)-1].output, code)
 		}
