@@ -44,7 +44,8 @@ func (w *world) survives(t *testing.T, inv string, failures int) {
 	w.await(t, fmt.Sprint(failures, " tolerated failures"), func(r fixture.Result) bool {
 		return testutil.JSON[links](t, []byte(r.Stdout)) == links{failures, true} && (r.Code == 0) == (failures > 0)
 	}, "status", "-i", inv, "-o", "json")
-	says(t, w.OK(t, "4lw", "-i", inv, "mntr").Stdout, fmt.Sprintf("zk_tolerated_failures\t%d\n", failures))
+	// status asks each server, but the leader's metric changes only after the followers have told it.
+	w.awaitText(t, fmt.Sprintf("zk_tolerated_failures\t%d\n", failures), "4lw", "-i", inv, "mntr")
 }
 
 func closedQuorumPorts(t *testing.T, w *world) {
