@@ -46,11 +46,12 @@ public class CuratorDriver extends Driver {
         selector.autoRequeue();
         selector.start();
         var counter = new DistributedAtomicLong(client, "/recipes/counter", new RetryForever(1));
-        repeat(20, counter::increment);
+        // Each write causes a read by each of three caches. The pauses keep that below the limits of busy-client on any machine.
+        repeat(100, counter::increment);
         var semaphore = new InterProcessSemaphoreV2(client, "/recipes/semaphore", 2);
-        repeat(100, () -> semaphore.acquire().close());
+        repeat(300, () -> semaphore.acquire().close());
         var mutex = new InterProcessMutex(client, "/recipes/locks/order");
-        repeat(50, () -> {
+        repeat(150, () -> {
             mutex.acquire();
             if (holders.incrementAndGet() != 1) {
                 throw new AssertionError("two clients hold the lock");
