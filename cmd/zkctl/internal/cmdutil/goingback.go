@@ -21,7 +21,7 @@ func WaysBack() []WayBack {
 		{"the loss of most servers", "recover", "maybe recent writes"},
 		{"the loss of all data", "restore", "writes since backup"},
 		{"the same, with no inventory", "server restore", "writes since backup"},
-		{"a wrong restore or txnlog cut", "server replaced restore", "writes since then"},
+		{"a restore done by mistake", "server replaced restore", "writes since then"},
 	}
 }
 
