@@ -33,7 +33,7 @@ func GivenUp(facts []safety.Server, hasDropped func(server string, id int) bool)
 	}
 	return safety.Answer{
 		Why: fmt.Sprintf("the data of %s were given up, and %s has a newer history, which they could displace", humanize.List(old), kept.Name),
-		Do: "while " + kept.Name + " serves, zkctl install --revert sets the old data aside; or by hand: zkctl stop --revert --only " + strings.Join(old, " --only ") +
-			", then zkctl server rejoin --force --yes on each of these hosts, and this command again (docs/disasters.md, If the lost hosts return)",
+		Do: "while " + kept.Name + " serves, run zkctl install --revert, which sets the old data aside; or by hand: zkctl stop --revert --only " + strings.Join(old, " --only ") +
+			", then zkctl server rejoin --force --yes --config ZOO.CFG on each of these hosts, and this command again (docs/disasters.md, If the lost hosts return)",
 	}
 }

@@ -148,7 +148,7 @@ func needsRecovery(all []Survivor) error {
 				start = "after an interrupted zkctl restore, run that again; else zkctl start --only " + strings.Join(with, " --only ")
 			}
 			return Refuse(start+", and zkctl doctor if they do not serve then; if one of them has damaged data, "+
-				"set these aside with zkctl server rejoin --force on its host, and run this command again",
+				"set these aside with zkctl server rejoin --config ZOO.CFG --force on its host, and run this command again",
 				"no write has to be given up: a quorum has its data (%s: %d of %d voters)", humanize.List(with), len(with), len(s.Members))
 		}
 	}
