@@ -190,7 +190,7 @@ func campaigns() []suite {
 		{name: "undo", tier: all, load: alone, time: 3 * minute, about: withCommon(nil, "cmd/zkctl/internal/cmd/data", "pkg/shell", "pkg/server/storage", "pkg/server/tree"),
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
 		{name: "matrix", tier: integration, load: alone, time: 100 * minute, fixed: 90 * second, about: server,
-			packages: []string{"test/server/interop"}, run: matrixTests},
+			packages: []string{"test/server/interop"}, run: matrixTests, flags: []string{"-parallel=4"}}, // only Curator's tests, which mostly sleep, are parallel
 		{name: "speed", tier: all, load: alone, time: 10 * minute, about: server, packages: []string{"test/server/applications"}, run: "^TestSpeed$"},
 		{name: "stability", tier: all, load: alone, time: 13 * minute, about: server, packages: []string{"test/hosts/halfdead"}, run: "^TestStability$/${CASE}",
 			flags: []string{"-stability.duration=${DURATION}"}, variables: []string{"DURATION=3m", "CASE="}},

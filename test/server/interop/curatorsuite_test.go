@@ -33,6 +33,9 @@ func TestCuratorSuite(t *testing.T) {
 
 // checkCurator runs some of Curator's tests. Some race with their own threads, so one that passes at the second try is
 // excused if it also fails with Apache's servers, with the same exception at the same line.
+//
+// A test can assume that a thread starts before the server has answered, which fails sooner with a faster server.
+// Every second try with Apache's servers therefore starts the threads of Java's common pool late.
 func checkCurator(t *testing.T, selection ...string) {
 	const group, version, triesWithApache = "org.apache.curator:curator-", ":5.9.0", 20
 	path := maven.ClassPath(t, group+"recipes"+version, group+"recipes"+version+":tests", group+"framework"+version+":tests", group+"test"+version,
@@ -49,6 +52,7 @@ func checkCurator(t *testing.T, selection ...string) {
 	if !strings.Contains(out, fmt.Sprintf("Failures (%d):", len(failures))) {
 		t.Fatalf("something else than a test method has failed: %v", err)
 	}
+	late := slices.Insert(compile(t, "late threads", path, "curator/LatePool").args, 1, "-Djava.util.concurrent.ForkJoinPool.common.threadFactory=LatePool")
 	for _, f := range failures {
 		if out, err := runJUnit(t, ours, "--select-method", f.method); err != nil {
 			t.Errorf("%s has failed twice: %v\n%s", f.method, err, out)
@@ -56,7 +60,7 @@ func checkCurator(t *testing.T, selection ...string) {
 		}
 		same := false
 		for try := 0; try < triesWithApache && !same; try++ {
-			out, _ := runJUnit(t, apache, "--select-method", f.method) // the output tells
+			out, _ := runJUnit(t, [][]string{apache, late}[try%2], "--select-method", f.method) // the output tells
 			same = slices.Contains(junitFailures(out), f)
 		}
 		t.Attr("flaky", fmt.Sprintf("%s passed at the second try, after %s; the same with Apache's servers: %t", f.method, f.how, same))
