@@ -10,6 +10,6 @@ func ofSafety() []mutant {
 		{"a recovery that was revoked stops servers", receiver, "case r.Outages.Revoked(recovered):", "case r.Outages.Revoked(now):", simulation, recoveries},
 		{"a server that was lost in an election ignores the notice", outages, "max(o.state.Epoch, o.state.Joins)", "o.state.Epoch", simulation, recoveries},
 		{"a winner with a closed port keeps its longer time when others open", zab + "/candidates.go", "u.times = 0", "u.times += 0", simulation, "^TestPortsOpenAgain$"},
-		{"a port that is open again is still refused", zab + "/candidates.go", "ok && u.joins < vainJoins &&", "ok && u.joins < 0 &&", simulation, "^TestPortsOpenAgain$"},
+		{"a port that is open again is still refused", zab + "/candidates.go", "ok && u.joins < vainJoins &&", "ok && u.joins < 0 &&", zab, "^TestReached$"},
 	}
 }
