@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 const staticFile = `# our ensemble
@@ -247,6 +248,9 @@ func FuzzEditStatic(f *testing.F) {
 	f.Add(staticFile, "/etc/zookeeper/zoo.cfg.dynamic.1", true)
 	f.Add("server.1=a\\\n\\", `/ä\ x`, false)
 	f.Fuzz(func(t *testing.T, text, name string, clients bool) {
+		if slices.Contains(textfile.Decode([]byte(text)), 0) {
+			t.Skip("this is not text in any encoding, and an edit can make its zeros look like UTF-16")
+		}
 		name = trim(strings.ToValidUTF8(name, ""))
 		others := func(text []byte) string {
 			var list []string
