@@ -328,7 +328,7 @@ func editStatic(text []byte, dynamic string, clients bool) edited {
 // lines.
 func ensureNewline(out *bytes.Buffer, end string) {
 	text := out.Bytes()
-	open := len(text) > 0 && text[len(text)-1] != '\n' && text[len(text)-1] != '\r'
+	open := len(text) > 0 && text[len(text)-1] != '\n' // a \r and a following \n would end only one line
 	joins := continues(bytes.TrimRight(text, "\r\n"))
 	if open {
 		out.WriteString(end)

@@ -234,6 +234,7 @@ func TestEditStatic(t *testing.T) {
 		{"carriage returns", "a=1\r\nserver.1=x\r\nb=2", false, "a=1\r\nb=2\r\ndynamicConfigFile=D\r\n"},
 		{"joined lines", "server.1=a\\\n b=\\\n c\nd\\\n", false, "d\\\n\ndynamicConfigFile=D\n"},
 		{"backslash at the end", "a=1\\", false, "a=1\\\n\ndynamicConfigFile=D\n"},
+		{"backslash and carriage return at the end", "a=1\\\r", false, "a=1\\\r\n\ndynamicConfigFile=D\n"},
 		{"escaped key", "server\\.1=a\n", false, "dynamicConfigFile=D\n"},
 	}
 	for _, tt := range tests {
