@@ -3,6 +3,7 @@ package interop
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -158,7 +159,15 @@ func (c reconfigCase) play(r *reconfigurer) string {
 		}
 		return fmt.Sprintf("%v, %s", err, changed)
 	}
-	return fmt.Sprintf("%v\n%s", err, loopback.ReplaceAllString(cutVersion(after), ""))
+	return fmt.Sprintf("%v\n%s", err, sortAddresses(loopback.ReplaceAllString(cutVersion(after), "")))
+}
+
+// sortAddresses sorts the addresses of each server. Apache lists those of one host in the order of a hash set, which
+// depends on the IP address.
+func sortAddresses(config string) string {
+	return regexp.MustCompile(`\d+:\d+:\d+(\|\d+:\d+:\d+)+`).ReplaceAllStringFunc(config, func(list string) string {
+		return strings.Join(slices.Sorted(strings.SplitSeq(list, "|")), "|")
+	})
 }
 
 func cutVersion(text string) string {

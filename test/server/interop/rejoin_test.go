@@ -57,8 +57,8 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 	checkDigests(t, e)
 }
 
-// damage flips a bit in the middle of a server's newest log that has
-// transactions.
+// damage flips a bit in the middle of a server's newest log that has transactions. It also removes the later snapshots,
+// because a server does not read a log whose transactions are all in a snapshot.
 func damage(t *testing.T, e *ensemble.Ensemble, sid int) {
 	t.Helper()
 	files := inOrder(t, e.Dir(sid), "log")
@@ -67,6 +67,11 @@ func damage(t *testing.T, e *ensemble.Ensemble, sid int) {
 		if len(text) > 200 && text[100] != 0 {
 			text[100] ^= 1
 			testutil.Must(t, os.WriteFile(file, text, 0o644))
+			for _, snapshot := range inOrder(t, e.Dir(sid), "snapshot") {
+				if zxidOf(snapshot) >= zxidOf(file) {
+					testutil.Must(t, os.Remove(snapshot))
+				}
+			}
 			return
 		}
 	}
