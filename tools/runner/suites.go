@@ -82,7 +82,10 @@ func product() []string { return []string{"cmd", "pkg", "internal", "inventory",
 // the end. Those that run alone wait until all before them have ended.
 func suites() []suite {
 	lint := suite{name: "lint", tier: all, load: alone, time: 90 * second, about: []string{"."}, always: true, command: "make --no-print-directory lint"}
-	return slices.Concat([]suite{lint}, hostSuites(), serverSuites(), quickSuites(), campaigns())
+	// Fuzzing comes early, because the fix for what it finds makes most other results stale.
+	fuzz := suite{name: "fuzz", tier: all, load: alone, time: 16 * minute, about: product(), packages: []string{"./..."}, fuzz: true, run: "^$",
+		flags: []string{"-fuzztime=${FUZZTIME}", "-fuzzminimizetime=10x"}, variables: []string{"FUZZTIME=5s"}, env: []string{tierVariable + "=integration"}}
+	return slices.Concat([]suite{lint, fuzz}, hostSuites(), serverSuites(), quickSuites(), campaigns())
 }
 
 // hostSuites returns the suites that operate ensembles on hosts.
@@ -197,7 +200,5 @@ func campaigns() []suite {
 		{name: "mutants", tier: all, load: alone, time: 20 * minute, about: withCommon([]string{"pkg/server"}),
 			packages: []string{"tools/mutants", "pkg/server/...", "pkg/purge", "test/server/simulation"}, // those whose tests must notice
 			command:  "go run ./tools/mutants -done '${WORK}/done'"},
-		{name: "fuzz", tier: all, load: alone, time: 16 * minute, about: product(), packages: []string{"./..."}, fuzz: true, run: "^$",
-			flags: []string{"-fuzztime=${FUZZTIME}", "-fuzzminimizetime=10x"}, variables: []string{"FUZZTIME=5s"}, env: []string{tierVariable + "=integration"}},
 	}
 }
