@@ -116,6 +116,6 @@ func writeForced(w io.Writer, r *Forced) error {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "This server starts a new ensemble with its data. It leads as soon as it reaches all voters.\n"+
-		"On each of the others, stopped: zkctl server rejoin --force --yes\n  %s\nThen start all servers; here: %s\n", strings.Join(r.Others, "\n  "), r.Next)
+		"On each of the others, stopped: zkctl server rejoin --force --yes --config ZOO.CFG\n  %s\nThen start all servers; here: %s\n", strings.Join(r.Others, "\n  "), r.Next)
 	return err
 }
