@@ -321,6 +321,11 @@ func editStatic(text []byte, dynamic string, clients bool) edited {
 		out.WriteString(pointer)
 	}
 	e.text = out.Bytes()
+	if !bytes.Equal(textfile.Decode(e.text), e.text) {
+		// Stray bytes have moved to the start or the end of the file, where they would change how it is decoded.
+		ensureNewline(&out, end)
+		e.text = append([]byte("#"+end), out.Bytes()...)
+	}
 	return e
 }
 

@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/pkg/textfile"
 )
 
 const staticFile = `# our ensemble
@@ -248,10 +247,10 @@ func TestEditStatic(t *testing.T) {
 func FuzzEditStatic(f *testing.F) {
 	f.Add(staticFile, "/etc/zookeeper/zoo.cfg.dynamic.1", true)
 	f.Add("server.1=a\\\n\\", `/ä\ x`, false)
+	for _, text := range []string{"\x00\x04\x00", "server.1=a\n\xff\xfex=y", "server.1=a\n\ufeffx=y", "dynamicConfigFile=a\nx=y\x1a\x1a"} {
+		f.Add(text, "/a", false) // the edit must not change how the file is decoded
+	}
 	f.Fuzz(func(t *testing.T, text, name string, clients bool) {
-		if slices.Contains(textfile.Decode([]byte(text)), 0) {
-			t.Skip("this is not text in any encoding, and an edit can make its zeros look like UTF-16")
-		}
 		name = trim(strings.ToValidUTF8(name, ""))
 		others := func(text []byte) string {
 			var list []string
