@@ -160,7 +160,7 @@ func (s *sessionScript) moved(what string, from, to int) {
 		} else {
 			_, _ = r.exchange(q.op, q.body) // an answer, or the end of the connection
 		}
-		again.xid = r.xid // as real clients do; with the same xid, this request could get the error of the one above
+		again.xid = r.xid // as the Java client does; with the same xid, this request could get the error of the one above
 		again.call(proto.OpCloseSession, nil)
 		again.wantClosed("after closeSession")
 	}
