@@ -194,7 +194,8 @@ func campaigns() []suite {
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
 		{name: "matrix", tier: integration, load: alone, time: 100 * minute, fixed: 90 * second, about: server,
 			packages: []string{"test/server/interop"}, run: matrixTests, flags: []string{"-parallel=4"}}, // only Curator's tests, which mostly sleep, are parallel
-		{name: "speed", tier: all, load: alone, time: 10 * minute, about: server, packages: []string{"test/server/applications"}, run: "^TestSpeed$"},
+		{name: "speed", tier: all, load: alone, time: 10 * minute, about: server, packages: []string{"test/server/applications"}, run: "^TestSpeed$",
+			flags: []string{"-applications.rounds=${ROUNDS}"}, variables: []string{"ROUNDS=2"}},
 		{name: "stability", tier: all, load: alone, time: 13 * minute, about: server, packages: []string{"test/hosts/halfdead"}, run: "^TestStability$/${CASE}",
 			flags: []string{"-stability.duration=${DURATION}"}, variables: []string{"DURATION=3m", "CASE="}},
 		{name: "mutants", tier: all, load: alone, time: 20 * minute, about: withCommon([]string{"pkg/server"}),
