@@ -19,6 +19,10 @@ import (
 
 const curatorRecipes = "org.apache.curator.framework.recipes."
 
+// needsLatency assumes that a new thread starts before the server has answered two requests. Otherwise it fails, also with
+// Apache's servers. Its second try has a slow connection, and decides alone.
+const needsLatency = curatorRecipes + "leader.TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange()"
+
 // TestCuratorSuite runs the tests that Curator publishes for its recipes, with zkctl in the place of each server that they start.
 func TestCuratorSuite(t *testing.T) {
 	for _, name := range []string{"atomic", "barriers", "cache", "leader", "locks", "nodes", "queue", "shared", "watch"} {
@@ -33,16 +37,13 @@ func TestCuratorSuite(t *testing.T) {
 
 // checkCurator runs some of Curator's tests. Some race with their own threads, so one that passes at the second try is
 // excused if it also fails with Apache's servers, with the same exception at the same line.
-//
-// A test can assume that a thread starts before the server has answered, which fails sooner with a faster server.
-// Every second try with Apache's servers therefore starts the threads of Java's common pool late.
 func checkCurator(t *testing.T, selection ...string) {
 	const group, version, triesWithApache = "org.apache.curator:curator-", ":5.9.0", 20
 	path := maven.ClassPath(t, group+"recipes"+version, group+"recipes"+version+":tests", group+"framework"+version+":tests", group+"test"+version,
 		"org.junit.platform:junit-platform-console-standalone:1.10.2", "org.apache.commons:commons-math:2.2", "org.assertj:assertj-core:3.23.1",
 		"org.awaitility:awaitility:4.1.1", "org.slf4j:slf4j-nop:1.7.36", "org.slf4j:slf4j-api:1.7.36",
 		"-org.junit.jupiter:*", "-ch.qos.logback:*", "-io.netty:netty-tcnative-boringssl-static")
-	ours, apache := compile(t, "Curator's tests", path, "curator/ZooKeeperServerEmbeddedAdapter").args, javaProgram(path, "")
+	ours, apache := compile(t, "Curator's tests", path, "curator/ZooKeeperServerEmbeddedAdapter", "curator/SlowSocket").args, javaProgram(path, "")
 	out, err := runJUnit(t, ours, selection...)
 	if err == nil {
 		return
@@ -52,15 +53,22 @@ func checkCurator(t *testing.T, selection ...string) {
 	if !strings.Contains(out, fmt.Sprintf("Failures (%d):", len(failures))) {
 		t.Fatalf("something else than a test method has failed: %v", err)
 	}
-	late := slices.Insert(compile(t, "late threads", path, "curator/LatePool").args, 1, "-Djava.util.concurrent.ForkJoinPool.common.threadFactory=LatePool")
 	for _, f := range failures {
+		if f.method == needsLatency {
+			slow := slices.Insert(slices.Clone(ours), 1, "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.SlowSocket")
+			if out, err := runJUnit(t, slow, "--select-method", f.method); err != nil {
+				t.Errorf("%s has also failed with a slow connection: %v\n%s", f.method, err, out)
+			}
+			t.Attr("flaky", f.method+" needed a slow connection")
+			continue
+		}
 		if out, err := runJUnit(t, ours, "--select-method", f.method); err != nil {
 			t.Errorf("%s has failed twice: %v\n%s", f.method, err, out)
 			continue
 		}
 		same := false
 		for try := 0; try < triesWithApache && !same; try++ {
-			out, _ := runJUnit(t, [][]string{apache, late}[try%2], "--select-method", f.method) // the output tells
+			out, _ := runJUnit(t, apache, "--select-method", f.method) // the output tells
 			same = slices.Contains(junitFailures(out), f)
 		}
 		t.Attr("flaky", fmt.Sprintf("%s passed at the second try, after %s; the same with Apache's servers: %t", f.method, f.how, same))
