@@ -121,7 +121,7 @@ ON_DEBIAN := e2e nemesis undo migration operations operators findings host-fault
 .PHONY: $(ON_DEBIAN) checker soak simulate fuzz
 $(ON_DEBIAN): runner
 	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
-	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $(@:applications=applications speed)
+	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $(subst matrix,matrix curator,$(@:applications=applications speed))
 
 checker soak simulate fuzz: runner
 	@$(call runner,run,$(RELEASED)) -v -name $@ $(@:simulate=simulation)

@@ -118,7 +118,7 @@ func hostSuites() []suite {
 
 // matrixTests are the tests of test/server/interop whose ticks are so short that all their cases need a quiet machine.
 const matrixTests = "TestMixedEnsembles|TestLearners|TestDataDirectories|TestRollingMigration|TestRejoinMixed|TestPastOfApache|" +
-	"TestSessionKinds|TestAlternating|TestFuzzySync|TestReleases|TestCuratorSuite"
+	"TestSessionKinds|TestAlternating|TestFuzzySync|TestReleases"
 
 // serverSuites returns the suites that run servers as processes.
 func serverSuites() []suite {
@@ -192,8 +192,9 @@ func campaigns() []suite {
 			command: "make --no-print-directory cross ARCHS='${ARCHS}'", variables: []string{"ARCHS=amd64 arm64"}},
 		{name: "undo", tier: all, load: alone, time: 3 * minute, about: withCommon(nil, "cmd/zkctl/internal/cmd/data", "pkg/shell", "pkg/server/storage", "pkg/server/tree"),
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
-		{name: "matrix", tier: integration, load: alone, time: 100 * minute, fixed: 90 * second, about: server,
-			packages: []string{"test/server/interop"}, run: matrixTests, flags: []string{"-parallel=4"}}, // only Curator's tests, which mostly sleep, are parallel
+		{name: "matrix", tier: integration, load: alone, time: 90 * minute, fixed: 90 * second, about: server,
+			packages: []string{"test/server/interop"}, run: matrixTests},
+		{name: "curator", tier: all, load: alone, time: 10 * minute, about: server, packages: []string{"test/server/curator"}, flags: []string{"-parallel=4"}},
 		{name: "speed", tier: all, load: alone, time: 10 * minute, about: server, packages: []string{"test/server/applications"}, run: "^TestSpeed$",
 			flags: []string{"-applications.rounds=${ROUNDS}"}, variables: []string{"ROUNDS=2"}},
 		{name: "stability", tier: all, load: alone, time: 13 * minute, about: server, packages: []string{"test/hosts/halfdead"}, run: "^TestStability$/${CASE}",

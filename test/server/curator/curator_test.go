@@ -1,4 +1,4 @@
-package interop
+package curator
 
 import (
 	"context"
@@ -12,16 +12,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/maven"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
 const curatorRecipes = "org.apache.curator.framework.recipes."
 
-// needsLatency assumes that a new thread starts before the server has answered two requests. Otherwise it fails, also with
-// Apache's servers. Its second try has a slow connection, and decides alone.
-const needsLatency = curatorRecipes + "leader.TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange()"
+func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
+
+// needsLatency reports whether a test assumes that one of its threads runs before the server has answered.
+// Such a test fails whenever the server is faster, also with Apache's servers.
+func needsLatency(method string) bool {
+	return slices.Contains([]string{
+		"leader.TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange()",
+		"shared.TestSharedCount#testDisconnectReconnectEventDoesNotFireValueWatcher()",
+	}, strings.TrimPrefix(method, curatorRecipes))
+}
 
 // TestCuratorSuite runs the tests that Curator publishes for its recipes, with zkctl in the place of each server that they start.
 func TestCuratorSuite(t *testing.T) {
@@ -36,14 +45,18 @@ func TestCuratorSuite(t *testing.T) {
 }
 
 // checkCurator runs some of Curator's tests. Some race with their own threads, so one that passes at the second try is
-// excused if it also fails with Apache's servers, with the same exception at the same line.
+// excused if it also fails with Apache's servers, with the same exception at the same line. A test that needs latency
+// must instead pass with a slow connection.
 func checkCurator(t *testing.T, selection ...string) {
 	const group, version, triesWithApache = "org.apache.curator:curator-", ":5.9.0", 20
 	path := maven.ClassPath(t, group+"recipes"+version, group+"recipes"+version+":tests", group+"framework"+version+":tests", group+"test"+version,
 		"org.junit.platform:junit-platform-console-standalone:1.10.2", "org.apache.commons:commons-math:2.2", "org.assertj:assertj-core:3.23.1",
 		"org.awaitility:awaitility:4.1.1", "org.slf4j:slf4j-nop:1.7.36", "org.slf4j:slf4j-api:1.7.36",
 		"-org.junit.jupiter:*", "-ch.qos.logback:*", "-io.netty:netty-tcnative-boringssl-static")
-	ours, apache := compile(t, "Curator's tests", path, "curator/ZooKeeperServerEmbeddedAdapter", "curator/SlowSocket").args, javaProgram(path, "")
+	classes := t.TempDir()
+	testutil.Run(t, exec.Command(need.Program(t, "javac", "default-jdk-headless"), "-d", classes, "-sourcepath", classes, "-cp", path,
+		"testdata/ZooKeeperServerEmbeddedAdapter.java", "testdata/SlowSocket.java"))
+	ours, apache := []string{"-cp", classes + ":" + path}, []string{"-cp", path}
 	out, err := runJUnit(t, ours, selection...)
 	if err == nil {
 		return
@@ -54,8 +67,8 @@ func checkCurator(t *testing.T, selection ...string) {
 		t.Fatalf("something else than a test method has failed: %v", err)
 	}
 	for _, f := range failures {
-		if f.method == needsLatency {
-			slow := slices.Insert(slices.Clone(ours), 1, "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.SlowSocket")
+		if needsLatency(f.method) {
+			slow := append(slices.Clone(ours), "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.SlowSocket")
 			if out, err := runJUnit(t, slow, "--select-method", f.method); err != nil {
 				t.Errorf("%s has also failed with a slow connection: %v\n%s", f.method, err, out)
 			}
@@ -93,12 +106,13 @@ func junitFailures(out string) (all []junitFailure) {
 	return all
 }
 
-// runJUnit runs the selected tests in the place of the main class of a Java command.
-func runJUnit(t *testing.T, java []string, selection ...string) (string, error) {
+// runJUnit runs the selected tests in a JVM with the given options.
+func runJUnit(t *testing.T, options []string, selection ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, java[0], slices.Concat(java[1:len(java)-1], []string{
-		"-Xmx512m", "-Djava.io.tmpdir=" + t.TempDir(), "org.junit.platform.console.ConsoleLauncher", "execute",
+	cmd := exec.CommandContext(ctx, "java", slices.Concat(options, []string{
+		"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Djava.io.tmpdir=" + t.TempDir(),
+		"org.junit.platform.console.ConsoleLauncher", "execute",
 		"--disable-ansi-colors", "--disable-banner", "--fail-if-no-tests",
 	}, selection)...)
 	cmd.Env = append(os.Environ(), "ZKCTL="+ensemble.Binary(t))

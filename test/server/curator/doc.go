@@ -1,0 +1,2 @@
+// Package curator runs Apache Curator's own tests on zkctl's server.
+package curator
