@@ -24,7 +24,7 @@ const curatorRecipes = "org.apache.curator.framework.recipes."
 func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 
 // needsLatency reports whether a test assumes that one of its threads runs before the server has answered.
-// Such a test fails whenever the server is faster, also with Apache's servers.
+// Such a test fails on a busy machine, and sooner with a faster server.
 func needsLatency(method string) bool {
 	return slices.Contains([]string{
 		"leader.TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange()",
