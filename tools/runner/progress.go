@@ -99,7 +99,7 @@ func (p *progress) noteEnd(r *result) error {
 	if r.err != nil {
 		n.Error, n.Output = r.err.Error(), r.output.String()
 		for _, o := range r.tests {
-			if o.action == "" { // a panic or a timeout
+			if o.action == "" || r.fuzz { // a panic, a timeout, or a target that has no note
 				n.Output += o.output.String()
 			}
 		}

@@ -54,7 +54,7 @@ func (r *runner) runJob(ctx context.Context, j job) *result {
 	began := time.Now()
 	j.progress.start()
 	if res.err = j.setUp(); res.err == nil {
-		res.err = errors.Join(r.stream(ctx, res), r.shell(ctx, j.task, j.after))
+		res.err = errors.Join(r.execute(ctx, res), r.shell(ctx, j.task, j.after))
 	}
 	res.took += time.Since(began)
 	if res.interrupted = ctx.Err() != nil; res.interrupted {
@@ -65,6 +65,25 @@ func (r *runner) runJob(ctx context.Context, j job) *result {
 	}
 	res.err = errors.Join(res.err, j.progress.noteEnd(res))
 	return res
+}
+
+// execute runs the command of a job, and repeats it if the fuzzer itself has failed.
+func (r *runner) execute(ctx context.Context, res *result) error {
+	const tries = 3
+	for try := 1; ; try++ {
+		if err := r.stream(ctx, res); try == tries || !res.fuzzerFailed() {
+			return err
+		}
+		res.tests = nil
+		res.output.Reset()
+	}
+}
+
+// fuzzerFailed reports whether Go's fuzzer took the end of -fuzztime for a failure (https://go.dev/issue/75804).
+// A failure of the target ends with its input instead.
+func (r *result) fuzzerFailed() bool {
+	return r.fuzz && len(r.tests) == 1 && r.tests[0].action == "fail" &&
+		strings.HasSuffix(r.tests[0].output.String(), ")\n    context deadline exceeded\n")
 }
 
 // checkSomethingRan is needed because go test passes if its pattern matches nothing.
@@ -161,7 +180,7 @@ func (r *runner) stream(ctx context.Context, res *result) (err error) {
 		if ctx.Err() != nil { // from here on, tests fail because of the interruption
 			continue
 		}
-		if ended := res.read(e); ended != nil {
+		if ended := res.read(e); ended != nil && !res.fuzz { // a fuzz target is a whole job, whose end is noted
 			keep(res.progress.noteTest(res, ended))
 		}
 	}

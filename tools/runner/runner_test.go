@@ -248,3 +248,32 @@ func TestRefusesWhatItWouldIgnore(t *testing.T) {
 		}
 	}
 }
+
+// The commands print the events of go test, because the fuzzer's race cannot be caused on purpose.
+func TestRepeatsOnlyFailuresOfFuzzer(t *testing.T) {
+	const deadline = `fuzz: elapsed: 5s (total: 86)\n    context deadline exceeded\n`
+	for _, tc := range []struct {
+		name, output   string
+		failures, runs int
+	}{
+		{"once", deadline, 1, 2},
+		{"always", deadline, 9, 3},
+		{"a failing input", deadline + `    Failing input written to testdata\n`, 1, 1},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			module(t)
+			command := fmt.Sprintf(`echo ran >>ran.log; [ $(wc -l <ran.log) -gt %d ] && exit
+echo '{"Action":"run","Test":"FuzzA"}
+{"Action":"output","Test":"FuzzA","Output":"%s"}
+{"Action":"fail","Test":"FuzzA"}'; false`, tc.failures, tc.output)
+			want := errFailed
+			if tc.runs > tc.failures {
+				want = nil
+			}
+			expect(t, []suite{{name: "fuzz", fuzz: true, command: command}}, "qualify", want)
+			if runs := strings.Count(takeRan(t), "ran"); runs != tc.runs {
+				t.Errorf("it ran %d times, want %d", runs, tc.runs)
+			}
+		})
+	}
+}
