@@ -91,9 +91,12 @@ func (s *resolver) onlySecure(i int, out *Server) {
 	if out.Ports.SecureClient == 0 {
 		s.r.fault(at, "set ports.secureClient, such as 2281", "secureOnly leaves %s without a port for clients", out.Name)
 	}
-	for _, key := range []string{"clientPortAddress", "client.portUnification"} {
-		if _, set := out.Config.Get(key); set {
-			s.r.fault(s.at(i, "config."+key), "remove it or ports.secureOnly", "%s applies to the client port without TLS, which ports.secureOnly disables", key)
+	for _, plain := range []struct{ key, advice string }{
+		{"clientPortAddress", "use secureClientPortAddress instead; without it, the TLS port listens on all addresses"},
+		{"client.portUnification", "remove it or ports.secureOnly"},
+	} {
+		if _, set := out.Config.Get(plain.key); set {
+			s.r.fault(s.at(i, "config."+plain.key), plain.advice, "%s applies to the client port without TLS, which ports.secureOnly disables", plain.key)
 		}
 	}
 	if n := s.inv.places.at(hostPath(i) + ".ports.client"); n != nil {

@@ -155,3 +155,16 @@ func TestChangedSinceStart(t *testing.T) {
 		}
 	}
 }
+
+// The TLS port inherits clientPortAddress, so removing that key would open the port on all addresses.
+func TestClosingPlainPortKeepsAddress(t *testing.T) {
+	bound := &inventory.Server{}
+	bound.Config = inventory.Config{{Key: "clientPortAddress", Value: "10.0.0.1"}}
+	for _, entries := range [][2]*inventory.Server{{bound, nil}, {{}, bound}, {{}, nil}} {
+		host := hostWith("clientPort=2181")
+		text := Judge(Facts{Servers: []Server{{Host: host, Entry: entries[0]}, {Host: host, Entry: entries[1]}}}).Lines
+		if strings.Contains(text, "secureClientPortAddress") != slices.Contains(entries[:], bound) || strings.Contains(text, "Remove from config") {
+			t.Errorf("got\n%s", text)
+		}
+	}
+}

@@ -44,7 +44,11 @@ func (l *lines) text(servers []Server) string {
 		section("tls", append(removals(has, "ssl.", "sslQuorum", "portUnification"), "managed: true"))
 	}
 	if len(ports) > 0 && !has.Ports.OnlySecure() {
-		section("ports", append(append(removals(has, "clientPortAddress", "client.portUnification"), "# Remove the ports named client."), ports...))
+		notes := append(removals(has, "client.portUnification"), "# Remove the ports named client.")
+		if slices.ContainsFunc(servers, func(s Server) bool { return s.Entry != nil && removals(*s.Entry, "clientPortAddress") != nil }) {
+			notes = append(notes, "# In config, rename clientPortAddress to secureClientPortAddress.")
+		}
+		section("ports", append(notes, ports...))
 		section("hosts", hosts)
 	}
 	section("auth", l.auth(has))

@@ -25,7 +25,7 @@ func TestSecureOnly(t *testing.T) {
 	operator := ca.Issue(t, pki.Request{Name: "operator", Hosts: []string{"127.0.0.1"}})
 	pki.Write(t, dir, "operator.crt", operator.CertPEM())
 	pki.Write(t, dir, "operator.key", operator.KeyPEM(t))
-	keys := fmt.Sprintf("tls: {ca: %[1]s/ca.pem, cert: %[1]s/operator.crt, key: %[1]s/operator.key}\nconfig:\n  ssl.keyStore.location: %[1]s/server.pem\n  ssl.trustStore.location: %[1]s/ca.pem\n", dir)
+	keys := fmt.Sprintf("tls: {ca: %[1]s/ca.pem, cert: %[1]s/operator.crt, key: %[1]s/operator.key}\nconfig:\n  secureClientPortAddress: 127.0.0.1\n  ssl.keyStore.location: %[1]s/server.pem\n  ssl.trustStore.location: %[1]s/ca.pem\n", dir)
 	d.text = regexp.MustCompile(`config:\n  clientPortAddress.*\n`).ReplaceAllLiteralString(d.text, keys)
 	d.edit("{client: ", "{secureOnly: true, secureClient: ")
 	demoLife(t, d)
