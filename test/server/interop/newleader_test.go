@@ -1,12 +1,14 @@
 package interop
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -139,12 +141,20 @@ func (m *mixture) getAhead(leader, nextLeader int, helpers []int) (done func()) 
 	for _, h := range helpers {
 		m.e.Cut(leader, h)
 	}
-	written := make(chan error, 1)
+	cut := time.Now()
+	written, marker := make(chan error, 1), fmt.Appendf(nil, "after the cut at %d", cut.UnixNano())
 	go func() {
-		_, err := m.movingClients[nextLeader].Set("/multi", nil, -1)
+		_, err := m.movingClients[nextLeader].Set("/multi", marker, -1)
 		written <- err
 	}()
 	ensemble.Eventually(m.t, fmt.Sprintf("server %d to have more than %v", nextLeader, helpers), func() bool {
+		// A helper may have received more than it has logged so far, but not the marker.
+		// The wait has a limit, because a leader without a quorum may step down before it proposes the marker.
+		logs := inOrder(m.t, m.e.Dir(nextLeader), "log")
+		marked := len(logs) > 0 && bytes.Contains(testutil.ReadFile(m.t, logs[len(logs)-1]), marker)
+		if !marked && time.Since(cut) < time.Second {
+			return false
+		}
 		last := lastLogged(m.t, m.e, nextLeader)
 		return !slices.ContainsFunc(helpers, func(h int) bool { return lastLogged(m.t, m.e, h) >= last })
 	})
