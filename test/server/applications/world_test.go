@@ -45,6 +45,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T, f *fixture.Fixture) *world {
+	f.Limit = 10 * time.Minute // a migration starts JVMs while those of the applications keep the machine busy
 	return &world{Fixture: f, site: &site{dir: t.TempDir(), address: f.Controller().Addr.String(), command: f.Controller().Command}}
 }
 
