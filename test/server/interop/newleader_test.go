@@ -98,7 +98,13 @@ func (m *mixture) makeLeader(sid int, how loss, dir string) {
 		}
 	}
 	e.Restart(absent[0]) // now there is a quorum, but only together with sid
-	ensemble.Eventually(m.t, fmt.Sprintf("server %d to lead", sid), func() bool { return e.Leader() == sid })
+	ensemble.Eventually(m.t, fmt.Sprintf("server %d to lead", sid), func() bool {
+		now := e.Leader()
+		if now != 0 && now != leader && now != sid { // fail while the ends of the logs still show the election
+			m.t.Fatalf("server %d leads instead of server %d", now, sid)
+		}
+		return now == sid
+	})
 	for _, s := range absent[1:] {
 		e.Restart(s)
 	}
