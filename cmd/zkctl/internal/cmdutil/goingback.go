@@ -13,14 +13,14 @@ func WaysBack() []WayBack {
 	return []WayBack{
 		{"an upgrade", "rollback", "nothing"},
 		{"a migration", "migrate --back", "nothing"},
-		{"a change of the inventory", "install --revert", "that change"},
+		{"an applied inventory change", "install --revert", "that change"},
 		{"deleted or changed znodes", "znode restore", "ephemeral znodes"},
 		{"a running server's lost files", "restart --rescue", "nothing"},
 		{"one server's damaged data", "server rejoin", "nothing"},
 		{"one lost host or disk", "replace", "nothing"},
 		{"the loss of most servers", "recover", "maybe recent writes"},
 		{"the loss of all data", "restore", "writes since backup"},
-		{"the same, with no inventory", "server restore", "writes since backup"},
+		{"lost data, with no inventory", "server restore", "writes since backup"},
 		{"a restore done by mistake", "server replaced restore", "writes since then"},
 	}
 }
