@@ -52,6 +52,9 @@ func TestSimulation(t *testing.T) {
 	}
 	gc := debug.SetGCPercent(800) // the heap is small, and nearly all of it is garbage
 	t.Cleanup(func() { debug.SetGCPercent(gc) })
+	// A part of the garbage survives one collection, and raises the next goal. Without a limit, the heap keeps growing.
+	limit := debug.SetMemoryLimit(1 << 30)
+	t.Cleanup(func() { debug.SetMemoryLimit(limit) })
 	var reached coverage
 	t.Cleanup(func() { reached.report(t) })
 	const workers = 2
