@@ -169,7 +169,14 @@ func (l lineup) play(t *testing.T) {
 		if sid == 0 {
 			t.Fatalf("server %d leads and there is no other of kind %s", before, s.to)
 		}
-		m.makeLeader(sid, s.how, fmt.Sprintf("/round-%d", round))
+		for try := 1; !m.makeLeader(sid, s.how, fmt.Sprintf("/round-%d-%d", round, try)); try++ {
+			if try == 3 {
+				t.Fatalf("server %d has met ZOOKEEPER-4685 in %d tries", sid, try)
+			}
+			t.Attr("flaky", "a round was repeated because of ZOOKEEPER-4685 between Apache's servers")
+			m.look()
+			before = m.e.WaitLeader()
+		}
 		t.Logf("round %d: server %d, %s, was %s, and %d, %s, leads", round, before, m.k.of(before), s.how.name, sid, m.k.of(sid))
 		m.look()
 	}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,10 +72,13 @@ func (m *mixture) nextLeader(of kind) int {
 // other voters as possible are down at that time, and the rest lacks the newest
 // transactions. The leader's clients move to the new leader, and the clients of
 // servers that are down wait until their server is back.
-func (m *mixture) makeLeader(sid int, how loss, dir string) {
+//
+// It reports whether the voter leads. Only the race that ackedOutOfOrder describes may prevent that.
+func (m *mixture) makeLeader(sid int, how loss, dir string) (leads bool) {
 	m.t.Helper()
 	e, leader := m.e, m.e.WaitLeader()
 	helpers, absent := m.splitVoters(leader, sid)
+	logged := len(e.Log(sid))
 	var set []*watches
 	for home, r := range m.movingClients {
 		set = append(set, r.setWatches(fmt.Sprintf("%s-%d", dir, home)))
@@ -100,10 +104,13 @@ func (m *mixture) makeLeader(sid int, how loss, dir string) {
 	e.Restart(absent[0]) // now there is a quorum, but only together with sid
 	ensemble.Eventually(m.t, fmt.Sprintf("server %d to lead", sid), func() bool {
 		now := e.Leader()
-		if now != 0 && now != leader && now != sid { // fail while the ends of the logs still show the election
-			m.t.Fatalf("server %d leads instead of server %d", now, sid)
+		if now == 0 || now == leader {
+			return false
 		}
-		return now == sid
+		if leads = now == sid; !leads && !m.ackedOutOfOrder(e.Log(sid)[logged:]) {
+			m.t.Fatalf("server %d leads instead of server %d", now, sid) // the ends of the logs still show the election
+		}
+		return true
 	})
 	for _, s := range absent[1:] {
 		e.Restart(s)
@@ -121,6 +128,18 @@ func (m *mixture) makeLeader(sid int, how loss, dir string) {
 	m.ws.wait(m.t, 20)
 	how.mend(e, leader)
 	e.WaitAll()
+	return leads
+}
+
+// ackedOutOfOrder reports whether an Apache leader has logged that an Apache follower acknowledged a proposal before
+// NEWLEADER (ZOOKEEPER-4685). The leader does not count that follower. If it needs it, it gives up after initLimit.
+func (m *mixture) ackedOutOfOrder(log string) bool {
+	for sid := 1; sid <= m.e.Voters(); sid++ {
+		if m.k.of(sid) != ours && strings.Contains(log, fmt.Sprintf("NEWLEADER ACK from sid: %d is from a different epoch", sid)) {
+			return true
+		}
+	}
+	return false
 }
 
 // splitVoters splits the voters other than the leader and the next one: helpers
