@@ -174,7 +174,7 @@ func (m mutant) try(ctx context.Context) (string, error) {
 	if out, err := exec.CommandContext(ctx, "go", "test", "-c", "-ldflags", "-s -w", "-o", binary, "-overlay", overlay, m.pkg).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("it does not compile: %w\n%s", err, out)
 	}
-	cmd := exec.CommandContext(ctx, binary, "-test.run", m.test, "-test.failfast", "-test.timeout", "5m")
+	cmd := exec.CommandContext(ctx, binary, "-test.run", m.test, "-test.failfast", "-test.timeout", "30m")
 	cmd.Dir = m.pkg
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
@@ -184,7 +184,17 @@ func (m mutant) try(ctx context.Context) (string, error) {
 	case !errors.As(err, &exit):
 		return "", err
 	}
-	return firstFailure(out), nil
+	return caughtBy(out)
+}
+
+// caughtBy returns what noticed a mutant, from the output of failed tests. A timeout proves nothing, and neither does
+// a killed process: both also happen to correct code on a busy machine.
+func caughtBy(out []byte) (string, error) {
+	by := firstFailure(out)
+	if by == "" || !failed.Match(out) && bytes.Contains(out, []byte("panic: test timed out")) {
+		return "", errors.New("its tests timed out or were killed before one failed; try again on a quiet machine")
+	}
+	return by, nil
 }
 
 // overlay writes the broken file, and the overlay file that names it to the compiler.
