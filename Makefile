@@ -116,12 +116,15 @@ lint-new:
 	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
 	go run ./tools/lint $(LINT_SINCE) bin/lint.json
 
-# Each of these targets runs the suite of its name with all cases.
+# Each of these targets runs the suite of its name with all cases, and the suites in WITH_name.
 ON_DEBIAN := e2e nemesis undo migration operations operators findings host-faults applications vm faults stability matrix mutants
+WITH_operations   := upgrades reconfigs
+WITH_applications := speed
+WITH_matrix       := curator
 .PHONY: $(ON_DEBIAN) checker soak simulate fuzz
 $(ON_DEBIAN): runner
 	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
-	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $(subst matrix,matrix curator,$(@:applications=applications speed))
+	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $@ $(WITH_$@)
 
 checker soak simulate fuzz: runner
 	@$(call runner,run,$(RELEASED)) -v -name $@ $(@:simulate=simulation)

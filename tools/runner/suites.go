@@ -92,13 +92,21 @@ func suites() []suite {
 func hostSuites() []suite {
 	installer := withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/configfile", "pkg/program", "pkg/purge",
 		"cmd/zkctl/internal/cmd/observe", "cmd/zkctl/internal/health", "cmd/zkctl/internal/target")
+	// test/hosts/operations is three suites, so that a failure does not require all of its cases to run again.
+	const reconfigTests, upgradeTests = "TestReconfigs", "TestMigrations|TestFirstVersion"
+	operations := func(s suite) suite {
+		s.tier, s.load, s.about, s.packages = integration, heavy, installer, []string{"test/hosts/operations"}
+		s.flags, s.variables = []string{"-operations.init=${INIT}"}, []string{"INIT=plain"}
+		return s
+	}
 	return []suite{
 		{name: "smoke", tier: all, load: heavy, time: 30 * second, about: product(), always: true,
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^install$"},
 		{name: "e2e", tier: integration, load: heavy, time: 45 * minute, fixed: 4 * minute,
 			about: append(slices.Clone(installer), "cmd/zkctl/internal/cmd/data"), packages: []string{"test/hosts/e2e"}},
-		{name: "operations", tier: integration, load: heavy, time: 45 * minute, fixed: 2 * minute, about: installer,
-			packages: []string{"test/hosts/operations"}, flags: []string{"-operations.init=${INIT}"}, variables: []string{"INIT=plain"}},
+		operations(suite{name: "operations", time: 20 * minute, fixed: 2 * minute, skip: reconfigTests + "|" + upgradeTests}),
+		operations(suite{name: "upgrades", time: 17 * minute, fixed: 5 * second, run: upgradeTests}),
+		operations(suite{name: "reconfigs", time: 8 * minute, fixed: 5 * second, run: reconfigTests}),
 		{name: "migration", tier: integration, load: heavy, time: 35 * minute, fixed: 2 * minute, about: installer,
 			packages: []string{"test/hosts/migration", "test/apachebed/..."}, split: "test/hosts/migration"},
 		{name: "findings", tier: integration, load: heavy, time: 25 * minute, fixed: 2 * minute,

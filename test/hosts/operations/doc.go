@@ -14,8 +14,8 @@
 // The migrations begin with the servers of test/apachebed. They have two more
 // faults, and each host must run one server in the end.
 //
-// Each case has its own hosts. One of them always runs, as does the upgrade from
-// the last release. All operations with all faults, or some of them:
+// Each case has its own hosts. One of them always runs. To run all operations
+// with all faults, or some of them:
 //
 //	make operations
 //	ZKCTL_TEST_TIER=all go test -v ./test/hosts/operations -run 'TestOperations/remove_the_leader'

@@ -37,11 +37,15 @@ var (
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
 
-// TestOperations interrupts operations while a client writes, and repeats them.
-func TestOperations(t *testing.T) {
+func TestOperations(t *testing.T) { interruptEach(t, operations()) }
+func TestReconfigs(t *testing.T)  { interruptEach(t, reconfigs()) }
+func TestMigrations(t *testing.T) { interruptEach(t, migrations()) }
+
+// interruptEach interrupts operations while a client writes, and repeats them.
+func interruptEach(t *testing.T, ops []operation) {
 	testutil.Long(t, "boots hosts")
 	t.Parallel()
-	for _, op := range operations() {
+	for _, op := range ops {
 		t.Run(op.name, func(t *testing.T) {
 			t.Parallel()
 			for _, f := range op.faults() {

@@ -41,13 +41,16 @@ func always(commands ...string) func(*scene) []string {
 	return func(*scene) []string { return commands }
 }
 
+const moved = "dataDir: /srv/zk/data, dataLogDir: /srv/zk/log"
+
+func leader(verb, more string) func(*scene) []string {
+	return func(s *scene) []string { return []string{verb + " " + s.leader + more + " --yes"} }
+}
+
+// operations returns the operations on an ensemble without reconfigEnabled.
 func operations() []operation {
 	one, three, four, five := []int{1}, []int{1, 2, 3}, []int{1, 2, 3, 4}, []int{1, 2, 3, 4, 5}
-	moved := "dataDir: /srv/zk/data, dataLogDir: /srv/zk/log"
 	install := always("install --yes")
-	leader := func(verb, more string) func(*scene) []string {
-		return func(s *scene) []string { return []string{verb + " " + s.leader + more + " --yes"} }
-	}
 	follower := func(verb, more string) func(*scene) []string {
 		return func(s *scene) []string { return []string{verb + " " + s.follower + more + " --yes"} }
 	}
@@ -60,7 +63,7 @@ func operations() []operation {
 		}
 		return commands
 	}
-	fixed := []operation{
+	return []operation{
 		{name: "grow from 1 to 3", from: members{voters: one}, to: to(members{voters: three}), run: install, elects: 1, usual: operatorDies},
 		{name: "grow from 3 to 5", from: members{voters: three}, to: to(members{voters: five}), run: install, elects: 1},
 		{name: "shrink from 5 to 3", from: members{voters: five}, to: keep(3), run: install, elects: 1},
@@ -85,6 +88,12 @@ func operations() []operation {
 		// the leader may hand over to another one, which stops soon after it.
 		{name: "restore", from: members{voters: three}, prepare: backUp, run: always("restore --yes /root/backups/*"), after: restored, elects: 4},
 	}
+}
+
+// reconfigs returns the operations on an ensemble with reconfigEnabled.
+func reconfigs() (ops []operation) {
+	three, four, five := []int{1, 2, 3}, []int{1, 2, 3, 4}, []int{1, 2, 3, 4, 5}
+	install := always("install --yes")
 	dynamic := []operation{
 		{name: "grow from 3 to 5", from: members{voters: three}, to: to(members{voters: five}), run: always("install --yes", "reconfig --yes")},
 		{name: "shrink from 5 to 3", from: members{voters: five}, to: to(members{voters: three}), run: always("reconfig --yes"), elects: 1},
@@ -100,9 +109,9 @@ func operations() []operation {
 		if was := op.to; was != nil {
 			op.to = func(s *scene) members { m := was(s); m.reconfig = true; return m }
 		}
-		fixed = append(fixed, op)
+		ops = append(ops, op)
 	}
-	return append(fixed, migrations()...)
+	return ops
 }
 
 // loseDisk removes everything from the follower's host.
