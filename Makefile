@@ -118,6 +118,7 @@ lint-new:
 
 # Each of these targets runs the suite of its name with all cases, and the suites in WITH_name.
 ON_DEBIAN := e2e nemesis undo migration operations operators findings host-faults applications vm faults stability matrix mutants
+WITH_e2e          := lifecycle maintenance
 WITH_operations   := upgrades reconfigs
 WITH_applications := speed
 WITH_matrix       := curator

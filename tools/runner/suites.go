@@ -92,7 +92,13 @@ func suites() []suite {
 func hostSuites() []suite {
 	installer := withCommon(installerSide(), "pkg/authority", "pkg/backup", "pkg/configfile", "pkg/program", "pkg/purge",
 		"cmd/zkctl/internal/cmd/observe", "cmd/zkctl/internal/health", "cmd/zkctl/internal/target")
-	// test/hosts/operations is three suites, so that a failure does not require all of its cases to run again.
+	// The two longest packages are three suites each, so that a failure does not require all their cases to run again.
+	const lifecycleTests, maintenanceTests = "^TestPlain$|^TestSystemd$", "Maintenance"
+	e2e := func(s suite) suite {
+		s.tier, s.load, s.packages = integration, heavy, []string{"test/hosts/e2e"}
+		s.about = append(slices.Clone(installer), "cmd/zkctl/internal/cmd/data")
+		return s
+	}
 	const reconfigTests, upgradeTests = "TestReconfigs", "TestMigrations|TestFirstVersion"
 	operations := func(s suite) suite {
 		s.tier, s.load, s.about, s.packages = integration, heavy, installer, []string{"test/hosts/operations"}
@@ -102,8 +108,9 @@ func hostSuites() []suite {
 	return []suite{
 		{name: "smoke", tier: all, load: heavy, time: 30 * second, about: product(), always: true,
 			packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^install$"},
-		{name: "e2e", tier: integration, load: heavy, time: 45 * minute, fixed: 4 * minute,
-			about: append(slices.Clone(installer), "cmd/zkctl/internal/cmd/data"), packages: []string{"test/hosts/e2e"}},
+		e2e(suite{name: "e2e", time: 17 * minute, fixed: minute, skip: lifecycleTests + "|" + maintenanceTests}),
+		e2e(suite{name: "lifecycle", time: 14 * minute, fixed: 3 * minute, run: lifecycleTests}),
+		e2e(suite{name: "maintenance", time: 14 * minute, fixed: 5 * second, run: maintenanceTests}),
 		operations(suite{name: "operations", time: 20 * minute, fixed: 2 * minute, skip: reconfigTests + "|" + upgradeTests}),
 		operations(suite{name: "upgrades", time: 17 * minute, fixed: 5 * second, run: upgradeTests}),
 		operations(suite{name: "reconfigs", time: 8 * minute, fixed: 5 * second, run: reconfigTests}),
