@@ -44,7 +44,7 @@ func (l *lines) text(servers []Server) string {
 		section("tls", append(removals(has, "ssl.", "sslQuorum", "portUnification"), "managed: true"))
 	}
 	if len(ports) > 0 && !has.Ports.OnlySecure() {
-		notes := append(removals(has, "client.portUnification"), "# Remove the ports named client.")
+		notes := append(removals(has, "client.portUnification"), "# If the inventory sets ports.client, for all hosts or for one, remove it.")
 		if slices.ContainsFunc(servers, func(s Server) bool { return s.Entry != nil && removals(*s.Entry, "clientPortAddress") != nil }) {
 			notes = append(notes, "# In config, rename clientPortAddress to secureClientPortAddress.")
 		}
