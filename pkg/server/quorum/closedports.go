@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -33,10 +34,20 @@ type closedPorts struct {
 	tries map[zab.Sid]portTries
 }
 
+// evidence is what a failed try says about a port.
+type evidence int
+
+const (
+	// unsure: the server refused, and may have restarted as one that listens only while it leads. Nothing is reported.
+	unsure evidence = iota
+	likely
+	proven // the server was heard meanwhile
+)
+
 type portTries struct {
 	failures int       // in a row
 	since    time.Time // of the first one
-	proven   bool      // the server was heard meanwhile
+	evidence evidence
 }
 
 func (c *closedPorts) change(sid zab.Sid, to func(portTries) portTries) {
@@ -48,9 +59,12 @@ func (c *closedPorts) change(sid zab.Sid, to func(portTries) portTries) {
 	c.tries[sid] = to(c.tries[sid])
 }
 
-func (c *closedPorts) failed(sid zab.Sid, proven bool) {
+func (c *closedPorts) failed(sid zab.Sid, ev evidence) {
 	c.change(sid, func(t portTries) portTries {
-		return portTries{t.failures + 1, cmp.Or(t.since, time.Now()), t.proven || proven}
+		if t.evidence == proven && ev == likely {
+			ev = proven
+		}
+		return portTries{t.failures + 1, cmp.Or(t.since, time.Now()), ev}
 	})
 }
 
@@ -89,10 +103,11 @@ func (c *closedPorts) where(match func(portTries) bool) (ids []int) {
 	return ids
 }
 
-func (t portTries) open() bool   { return t.failures == 0 }
-func (t portTries) closed() bool { return t.failures > 1 || t.proven }
+func (t portTries) open() bool     { return t.failures == 0 }
+func (t portTries) closed() bool   { return t.failures > 1 || t.evidence == proven }
+func (t portTries) reported() bool { return t.closed() && t.evidence != unsure }
 func (t portTries) certain() bool {
-	return t.proven || t.closed() && time.Since(t.since) >= closedAfter
+	return t.evidence == proven || t.reported() && time.Since(t.since) >= closedAfter
 }
 
 // keepTrying tries the quorum ports now and then until Run ends.
@@ -100,13 +115,18 @@ func (p *Peer) keepTrying() {
 	for last := time.Now(); pause(p.ctx, tryAgain); {
 		if time.Since(last) >= tryEvery || p.hasDoubtfulPort() {
 			last = time.Now()
-			limit := p.cfg.CnxTimeout
-			if !p.status.Load().Serving { // a port that stays closed must not delay the next try of the others
-				limit = dialLimit
-			}
-			p.tryPorts(limit, func(sid zab.Sid) { p.ports.failed(sid, false) })
+			p.checkPorts()
 		}
 	}
+}
+
+// checkPorts tries the quorum ports once, and records the results.
+func (p *Peer) checkPorts() {
+	limit := p.cfg.CnxTimeout
+	if !p.status.Load().Serving { // a port that stays closed must not delay the next try of the others
+		limit = dialLimit
+	}
+	p.tryPorts(limit, p.ports.failed)
 }
 
 // hasDoubtfulPort reports whether a port has failed, or was not tried since its server started.
@@ -124,7 +144,7 @@ func (p *Peer) tryForElection(now time.Time) {
 	}
 	p.triedPorts = now
 	p.running.Go(func() {
-		p.tryPorts(dialLimit, func(sid zab.Sid) {
+		p.tryPorts(dialLimit, func(sid zab.Sid, _ evidence) {
 			if pause(p.ctx, time.Until(now.Add(dialLimit))) { // by then, a server that has just ended is no longer heard
 				p.inbox.put(func() { p.passOver(sid) })
 			}
@@ -135,12 +155,12 @@ func (p *Peer) tryForElection(now time.Time) {
 // passOver reports a closed port during an election. A server that is still heard is not merely down.
 func (p *Peer) passOver(sid zab.Sid) {
 	if p.zab.Unreached(sid) {
-		p.ports.failed(sid, true)
+		p.ports.failed(sid, proven)
 	}
 }
 
 // tryPorts connects to the quorum port of each other voter, and sends nothing.
-func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
+func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid, evidence)) {
 	var all sync.WaitGroup
 	defer all.Wait()
 	voters := p.Status().Members.Voters
@@ -157,8 +177,11 @@ func (p *Peer) tryPorts(timeout time.Duration, failed func(zab.Sid)) {
 				conn, err := dialAny(p.ctx, timeout, m.QuorumAddresses(), nil, nil)
 				if err != nil {
 					p.log.Debug("cannot reach the quorum port", "of", sid, "err", err)
-					failed(sid)
+					failed(sid, p.election.weigh(sid, err))
 					return
+				}
+				if sid != p.status.Load().Leader {
+					p.election.confirmListens(sid)
 				}
 				if p.ports.opened(sid) {
 					p.inbox.put(func() { p.zab.Reached(sid) })
@@ -179,6 +202,26 @@ func (e *election) listens(sid zab.Sid) bool {
 	defer e.mu.Unlock()
 	c := e.others[sid]
 	return c != nil && c.conn != nil && c.listens
+}
+
+// confirmListens records that a server has its quorum port open although it does not lead.
+func (e *election) confirmListens(sid zab.Sid) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c := e.others[sid]; c != nil && c.conn != nil {
+		c.conn.confirmed = true
+	}
+}
+
+// weigh returns the evidence of a failed try. A server that has a leader may send nothing over a new connection, so
+// what it said about its port may be from before a restart.
+func (e *election) weigh(sid zab.Sid, err error) evidence {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if c := e.others[sid]; c != nil && c.conn != nil && !c.conn.confirmed && errors.Is(err, syscall.ECONNREFUSED) {
+		return unsure
+	}
+	return likely
 }
 
 // lost reports whether there is no connection to a server's election port. Its quorum port is not tried then, and may be
@@ -230,7 +273,7 @@ func (p *Peer) endMeeting(now time.Time) {
 	}
 	p.log.Log(p.ctx, level, "cannot connect to the quorum port of the leader", "leader", p.place.Leader, "address", addresses, "err", cmp.Or(m.err, errDialHangs))
 	if p.canTry(p.place.Leader) && now.Sub(m.began) >= dialLimit*3/4 {
-		p.ports.failed(p.place.Leader, true)
+		p.ports.failed(p.place.Leader, proven)
 	}
 }
 

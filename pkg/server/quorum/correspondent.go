@@ -37,6 +37,7 @@ type electionConn struct {
 	once   sync.Once
 
 	identified bool // an accepted notification with a zab.Identity came over it; election.mu guards it
+	confirmed  bool // correspondent.listens was learned during this connection; election.mu guards it
 }
 
 func newElectionConn(conn net.Conn, number uint64) *electionConn {
@@ -122,7 +123,7 @@ func (e *election) read(c *correspondent, conn *electionConn) error {
 			return err
 		}
 		e.mu.Lock()
-		c.listens = p.Sender != nil && p.Sender.Standing != nil
+		c.listens, conn.confirmed = p.Sender != nil && p.Sender.Standing != nil, true
 		if conn.identified = p.Sender != nil; c.waiting == conn {
 			e.use(c, conn)
 		}

@@ -54,7 +54,7 @@ func (p *Peer) Status() Status {
 		p.inbox.Wake() // others may have found the loop busy meanwhile
 	}
 	s := *p.status.Load()
-	s.Links.Open, s.Links.Closed = p.ports.where(portTries.open), p.ports.where(portTries.closed)
+	s.Links.Open, s.Links.Closed = p.ports.where(portTries.open), p.ports.where(portTries.reported)
 	s.Preference = p.explain(s.preference)
 	return s
 }
