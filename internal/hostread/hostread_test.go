@@ -269,3 +269,21 @@ func TestApacheServer(t *testing.T) {
 		}
 	}
 }
+
+func TestApacheLogWithoutHeader(t *testing.T) {
+	const exits = "2027-01-01 08:23:03,263 [myid:3] - ERROR [main:QuorumPeerMain@114] - Unexpected exception, exiting abnormally\n"
+	const header = "\tat org.apache.zookeeper.server.persistence.FileTxnLog$FileTxnIterator.inStreamCreated(FileTxnLog.java:707)\n"
+	for _, c := range []struct {
+		trace string
+		want  doctor.Code
+	}{
+		{"java.lang.RuntimeException: Unable to run quorum server\nCaused by: java.io.EOFException\n" + header, doctor.DataCorrupt},
+		{"java.io.EOFException: null\n" + header, doctor.DataCorrupt},
+		{"java.io.IOException: Transaction log: /d/log.1 has invalid magic number 0 != 1514884167\n" + header, doctor.DataCorrupt},
+		{"java.io.EOFException\n\tat org.apache.zookeeper.server.quorum.LearnerHandler.run(LearnerHandler.java:472)\n", ""},
+	} {
+		if got := causeOf(endOf(exits+c.trace, time.UTC).failure); got != c.want {
+			t.Errorf("%sthe cause is %q, want %q", c.trace, got, c.want)
+		}
+	}
+}

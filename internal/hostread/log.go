@@ -39,6 +39,8 @@ func endOf(text string, zone *time.Location) logEnd {
 			e.seeks = fields["not reached"]
 		case java && exception.MatchString(line) && e.failure != "":
 			e.failure = strings.TrimPrefix(line, "Caused by: ") // says more than the line before it
+		case java && strings.HasPrefix(e.failure, "java.io.EOFException") && strings.Contains(line, "FileTxnIterator.inStreamCreated("):
+			e.failure = emptyLog
 		case failed:
 			if said != e.failure {
 				e.at = last
@@ -103,6 +105,9 @@ func unquote(s string) string {
 	return s
 }
 
+// emptyLog explains an exception of Apache's server that has no message.
+const emptyLog = "a transaction log is empty, which a full disk can cause"
+
 // serving is the message with which zkctl's server begins to serve.
 const serving = "serving clients"
 
@@ -146,7 +151,7 @@ func failure(line string, fields map[string]string) (text string, ok bool) {
 // Messages about damaged data and about a lack of memory, of zkctl's servers and of Apache's.
 var (
 	damage = regexp.MustCompile(`(?i)can be read: |corrupt|last good zxid|Unable to load database on disk|CRC check failed|No snapshot found, but there are log entries|Unreasonable length` +
-		`|epoch, \w+,? is (older than the last zxid|less than the current epoch)|Found .* in .*/(current|accepted)Epoch`)
+		`|epoch, \w+,? is (older than the last zxid|less than the current epoch)|Found .* in .*/(current|accepted)Epoch|has invalid magic number|` + emptyLog)
 	noMemory = regexp.MustCompile(`OutOfMemoryError|out of memory|cannot allocate memory|failed to reserve page summary memory`)
 )
 

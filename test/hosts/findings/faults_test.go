@@ -48,7 +48,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 				}
 				return nil
 			})
-		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }},
+		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }, until: repairEmptyLog},
 		{code: doctor.ServerFailed, apache: true, cause: steps(sh(`chown -R root:root $txns && chmod 700 $txns`), restart),
 			person: sh(`chown -R zookeeper:zookeeper $txns`)},
 		{code: doctor.NotAnswering, apache: true, cause: sh(`systemctl kill -s STOP $unit`)},
@@ -324,6 +324,23 @@ func (s *scene) separate(t *testing.T, side ...*testbed.Host) {
 			must(t, s.Shape(t.Context(), h.Name, o.Name, testbed.Shape{MTU: handshake}))
 		}
 	}
+}
+
+// repairEmptyLog waits until the server answers. If a full disk has left Apache's server with an empty transaction log, it
+// follows the advice for that.
+func repairEmptyLog(t *testing.T, s *scene) {
+	eventually(t, "the server to answer", func() error {
+		for _, found := range s.doctor(t).Findings {
+			if found.Code == doctor.DataCorrupt && strings.Contains(found.What, "a transaction log is empty") {
+				t.Log(found)
+				for _, command := range found.Commands {
+					s.Type(t, command, "")
+				}
+			}
+		}
+		_, err := hostclient.Srvr(t.Context(), s.Controller(), s.h.Name+":2181", 5*time.Second)
+		return err
+	})
 }
 
 // heal repairs the network.
