@@ -19,9 +19,11 @@ func TestObserverReportsPortOfRestartedVoter(t *testing.T) {
 			for _, s := range e.servers {
 				s.cfg.Heartbeat, s.cfg.KeepRoster = heartbeat, func(zab.Roster) error { return nil }
 			}
-			e.start(1, 2, 3)
+			e.start(1, 2) // the observer must hear from both to find the leader
 			voter := e.followers(e.leader())[0]
 			e.start(4)
+			e.serveAll()
+			e.start(3)
 			e.serveAll()
 			observer, id := e.servers[4].peer, int(voter.self)
 			isOpen := func() bool { return slices.Contains(observer.Status().Links.Open, id) }
