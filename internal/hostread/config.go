@@ -83,7 +83,7 @@ func (f *Facts) readProcess(o output) {
 	f.PID, _ = strconv.Atoi(pid) // 0 if it does not run
 	f.args = strings.Split(args, "\n")
 	words := strings.Fields(args)
-	if matched != "" { // else only its unit names the process
+	if matched != "" && len(words) > 0 { // else only its unit names the process, or it has just ended
 		f.Apache = slices.ContainsFunc(words, func(w string) bool { return strings.HasPrefix(w, "org.apache.zookeeper.server.") })
 	}
 	if !f.Apache {

@@ -287,3 +287,14 @@ func TestApacheLogWithoutHeader(t *testing.T) {
 		}
 	}
 }
+
+// A server that fails at each start can end before its command line is read.
+func TestEndedProcessKeepsEngine(t *testing.T) {
+	for text, want := range map[string]bool{"8 8\n": true, "8 8\nzkctl\nserver\n": false} {
+		var r Facts
+		r.Apache = true
+		if r.readProcess(printed(text)); r.Apache != want {
+			t.Errorf("%q: Apache is %v, want %v", text, r.Apache, want)
+		}
+	}
+}
