@@ -112,6 +112,19 @@ func TestFailingAgain(t *testing.T) {
 	}
 }
 
+// Apache's server has its client port open while it fails on its data.
+func TestFailingAgainWithOpenPort(t *testing.T) {
+	for port, want := range map[string]int{doctor.ClientPort: 0, "election": 8} {
+		var r Facts
+		r.Apache, r.PID, r.MyID.Listed, r.Ports = true, 8, []int{1, 2, 3}, []doctor.Port{{What: port, Own: true}}
+		r.readUnit(printed("Name=zookeeper\nActiveState=active\nResult=success\nMainPID=8\nNRestarts=3\n"))
+		r.Log.Failure, r.Log.Cause = emptyLog, doctor.DataCorrupt
+		if r.readLoop(); r.PID != want {
+			t.Errorf("with the %s port open, the process is %d, want %d", port, r.PID, want)
+		}
+	}
+}
+
 // Only the log of Apache's server tells whether it refused its zoo.cfg.
 func TestApacheRefusesConfig(t *testing.T) {
 	for failure, want := range map[string]int{`java.lang.NumberFormatException: For input string: "2O"`: 1, "java.io.IOException: No space left on device": 0} {

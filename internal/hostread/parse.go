@@ -80,7 +80,9 @@ var refusal = regexp.MustCompile(`ConfigException|NumberFormatException|IllegalA
 // readLoop finds out whether the server keeps failing. systemd then starts it again and again, and a server may take seconds until
 // it fails, so most of the time there is a process. It does not listen yet.
 func (f *Facts) readLoop() {
-	listens := slices.ContainsFunc(f.Ports, func(p doctor.Port) bool { return p.Own })
+	// Apache's server opens its client port before it reads its data, and its election port afterwards.
+	reads := f.Apache && f.Log.Cause == doctor.DataCorrupt && len(f.MyID.Listed) > 1
+	listens := slices.ContainsFunc(f.Ports, func(p doctor.Port) bool { return p.Own && (!reads || p.What == "election") })
 	if f.again && !listens && f.PID != 0 && (f.Unit.State == "active" || f.Unit.State == "activating") && f.Log.Failure != "" {
 		f.PID, f.Unit.State, f.Unit.Result = 0, "activating", "it is started again and again"
 	}
