@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -273,13 +274,21 @@ func configInvalid(f Facts, s Server) (Finding, bool) {
 	return found, true
 }
 
+// bindFailure is what a server logs if it cannot open a port.
+var bindFailure = regexp.MustCompile(`(?i)in use|bind|listen`)
+
 // portInUse: another process listens on a port of the server.
 func portInUse(f Facts, s Server) (Finding, bool) {
+	// A server that keeps failing for another reason holds its ports for a moment at each start, with a new process ID.
+		log := s.Host.Log
+	loops := s.Host.Unit.State == "activating" && log.Failure != "" && !bindFailure.MatchString(log.Failure)
+
+
 	for _, p := range s.Host.Ports {
 		switch {
 		case p.Holder == "", p.Own, p.What == AdminPort: // a server runs without its AdminServer
 			continue
-		case s.Host.PID != 0 && p.PID == 0: // it may be the server
+		case (s.Host.PID != 0 || loops) && p.PID == 0, loops && log.Cause != "": // it may be the server
 			continue
 		}
 		found := Finding{
