@@ -74,6 +74,8 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 	switch {
 	case !j.State.Serving[v.Name]:
 		return "the server does not serve"
+		case j.losesQuorum(v):
+		return "the server has no quorum until it restarts with the new member list"
 	case c.Move != nil || c.Rename != nil || len(c.Update.Leaves) > 0 || was.ConfigFile() != v.ConfigFile() || was.Paths.DataDir != v.Paths.DataDir || process.Lost:
 		return "the name or the paths of the server change"
 	case j.State.Found[v.Name].Standalone && len(j.Hosts.Servers) > 1: // its record must say so before it has followers
@@ -90,6 +92,16 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 		return "the port for clients changes"
 	}
 	return ""
+}
+
+// losesQuorum reports whether the present member list of a server has no quorum without the voters that leave the ensemble.
+func (j judge) losesQuorum(v inventory.Server) bool {
+	member := func(id int) safety.Server {
+		return lists.First(j.State.Servers, func(s safety.Server) bool { return s.ID == id })
+	}
+	s := member(v.ID)
+	return slices.ContainsFunc(s.Members, func(id int) bool { return member(id).Name == "" }) &&
+		!s.Votes.Quorum(s.Members, func(id int) bool { return member(id).Serves })
 }
 
 // connectionNotes counts the clients that stay connected, and the others by their reason.
