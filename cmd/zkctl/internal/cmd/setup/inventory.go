@@ -69,7 +69,7 @@ func inventoryCheck(env cmdutil.Environment) *cli.Command {
 	var files cli.StringSlice
 	var out ui.Output
 	return &cli.Command{
-		Name: "check", Usage: "report all mistakes in an inventory, and list its servers", ArgsUsage: "[FILE ...]",
+		Name: "check", Usage: "report the mistakes in an inventory, and list its servers", ArgsUsage: "[FILE ...]",
 		Flags: []cli.Flag{target.InventoryFlag(&files), out.Flag()},
 		Action: func(c *cli.Context) error {
 			if !c.Args().Present() {
