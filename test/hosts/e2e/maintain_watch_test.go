@@ -73,9 +73,16 @@ func inhibitedReboot(t *testing.T, w *world) {
 		t.Error("the server was stopped")
 	}
 	w.wantTally(t, "0/0 0/0 0/0")
-	execIn(t, h, "systemctl stop busy")
+		execIn(t, h, "systemctl stop busy")
 	w.OK(t, args...)
 	w.wantTally(t, "1/0 0/0 0/0")
+
+	// The connection is lost between the command and the reboot.
+	cmd := w.until(t, "(?s)run the command\n.*wait until no program blocks", append(args, "--run", inhibit)...)
+	execIn(t, h, "pkill -f '^sshd: roo[t]'; systemctl stop busy")
+	ends(t, cmd, 0)
+	w.wantTally(t, "2/0 0/0 0/0")
+
 }
 
 func pendingShutdown(t *testing.T, w *world) {

@@ -136,6 +136,18 @@ func (v *visit) awaitInhibitors(ctx context.Context) (err error) {
 		Do: "let it finish, or end it, and run the command again; --timeout sets how long zkctl waits for it"}
 }
 
+// beforeReboot waits until the host may reboot. The command may have restarted the network or sshd at its end.
+func (v *visit) beforeReboot(ctx context.Context) error {
+	if err := v.awaitInhibitors(ctx); !errors.Is(err, transport.ErrConnectionLost) {
+		return err
+	}
+	if err := v.awaitReturn(ctx, func() bool { return true }); err != nil {
+		return err
+	}
+	v.busy = v.state.GoesDown
+	return v.awaitInhibitors(ctx)
+}
+
 // reboot reboots the machine, unless the command has begun that, and waits until it has another boot id.
 func (v *visit) reboot(ctx context.Context) error {
 	name, before := v.On[0].Name, v.state.Boot
@@ -148,7 +160,13 @@ func (v *visit) reboot(ctx context.Context) error {
 			}
 		}
 	}
-	err := v.reconnect(ctx, func() bool { return v.state.Boot != before })
+		return v.awaitReturn(ctx, func() bool { return v.state.Boot != before })
+}
+
+// awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
+func (v *visit) awaitReturn(ctx context.Context, wanted func() bool) error {
+	err := v.reconnect(ctx, wanted)
+
 	if v.busy = err != nil; err == nil {
 		return nil
 	}
@@ -156,7 +174,7 @@ func (v *visit) reboot(ctx context.Context) error {
 	if ctx.Err() == nil {
 		do = "look at its console, and " + do + "; a slow one needs a longer --reboot-timeout. The remaining hosts were not touched"
 	}
-	return &problem.Problem{Op: "reboot", On: name, Err: err, Do: do}
+	return &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: err, Do: do}
 }
 
 // reconnect connects to the machine until its state is as wanted, and takes its locks again. Other machines may have been reached
