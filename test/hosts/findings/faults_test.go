@@ -141,7 +141,7 @@ func diskFaults() []fault {
 		{code: doctor.DiskFilling, always: true, apache: true,
 			cause: sh(`fallocate -l $(($(df -B1 --output=avail /var/tmp | tail -n 1) - 150000000)) /var/tmp/dump.sql`), person: sh(`rm /var/tmp/dump.sql`)},
 		{code: doctor.NoPurge, cause: steps(sh(`systemctl disable --now $unit-purge.timer`), eightSnapshots), until: sh(`systemctl is-active $unit-purge.timer`)},
-		{code: doctor.PurgeFails, cause: sh(`chmod 0 $txns && ! systemctl start $unit-purge.service && chmod 700 $txns`)},
+		{code: doctor.PurgeFails, cause: sh(`chmod 0 $txns && ! systemctl start $unit-purge.service && chmod 750 $txns`)},
 		{code: doctor.SlowSync, cause: func(t *testing.T, s *scene) {
 			s.inventory(t, map[string]string{s.h.Name: ", config: {fsync.warningthresholdms: 1}"})
 			install := s.Command(t, "zkctl install -i hosts.yaml --yes").Start(t)
