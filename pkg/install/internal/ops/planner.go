@@ -82,6 +82,8 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 	if !in.Hosts.Sure() {
 		return out
 	}
+		// The first stage also exists without a machine, as when all chosen hosts are sick.
+	out.Stages = []plan.Stage{{Hosts: lists.Map(in.Hosts.Machines, emptyPart)}}
 	var errs []error
 	for i, m := range in.Hosts.Machines {
 		p := &Planner{Inputs: in, Machine: m, Mode: j.Mode, Certs: certs, Out: emptyPart(m), Units: make(map[string]string),
