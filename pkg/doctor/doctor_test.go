@@ -117,7 +117,7 @@ func TestFindings(t *testing.T) {
 		"port in use": {func(f *Facts) {
 			stopped(f).Host.Ports = []Port{{Number: 8080, What: AdminPort, Holder: "x"}, {Number: 2181, What: "client", Holder: "process 7 (nc)", PID: 7}}
 		}, PortInUse, "zk3", "client port 2181 is in use by process 7 (nc)", "ssh zk3 sudo kill 7"},
-				"port in use at each start": {func(f *Facts) {
+		"port in use at each start": {func(f *Facts) {
 			h := stopped(f).Host
 			h.Unit.State, h.Log.Failure = "activating", "java.net.BindException: Address already in use"
 			h.Ports = []Port{{Number: 2181, What: "client", Holder: "process 7 (nc)", PID: 7}}

@@ -280,10 +280,8 @@ var bindFailure = regexp.MustCompile(`(?i)in use|bind|listen`)
 // portInUse: another process listens on a port of the server.
 func portInUse(f Facts, s Server) (Finding, bool) {
 	// A server that keeps failing for another reason holds its ports for a moment at each start, with a new process ID.
-		log := s.Host.Log
+	log := s.Host.Log
 	loops := s.Host.Unit.State == "activating" && log.Failure != "" && !bindFailure.MatchString(log.Failure)
-
-
 	for _, p := range s.Host.Ports {
 		switch {
 		case p.Holder == "", p.Own, p.What == AdminPort: // a server runs without its AdminServer

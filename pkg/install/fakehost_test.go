@@ -67,8 +67,8 @@ type fakeHost struct {
 	program  string   // output of driver.ProgramScript
 	commands []string // commands that changed something
 
-		diskStatus  int               // exit status of gather.DiskScript
-	trials      int                // how many jobs were tried
+	diskStatus  int               // exit status of gather.DiskScript
+	trials      int               // how many jobs were tried
 	trialStatus int               // exit status of each trial
 	trusted     map[string]string // by fapolicyd: the content of programs, by path
 }
@@ -401,12 +401,11 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 	case driver.UnitTrialScript, driver.HookTrialScript:
 		h.trials++
 		return "", h.trialStatus, nil
-		case gather.DiskScript:
+	case gather.DiskScript:
 		return "", h.diskStatus, nil
 	case driver.LinksScript:
-
 		return strings.Join(args, "\n") + "\n", 0, nil
-	case driver.CronScript, driver.FixedScript, driver.SharedScript,  gather.DeniedScript, driver.HomeScript, setup.UsersScript, hostfact.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
+	case driver.CronScript, driver.FixedScript, driver.SharedScript, gather.DeniedScript, driver.HomeScript, setup.UsersScript, hostfact.Listening, preflight.OtherServers, hostfact.StorageScript, hostfact.LogoutScript, gather.FirewallScript:
 	case driver.LimitScript: // its arguments are the limit and the command
 		return h.server(cmd.Argv[5:])
 	default:

@@ -73,7 +73,7 @@ func inhibitedReboot(t *testing.T, w *world) {
 		t.Error("the server was stopped")
 	}
 	w.wantTally(t, "0/0 0/0 0/0")
-		execIn(t, h, "systemctl stop busy")
+	execIn(t, h, "systemctl stop busy")
 	w.OK(t, args...)
 	w.wantTally(t, "1/0 0/0 0/0")
 
@@ -82,7 +82,6 @@ func inhibitedReboot(t *testing.T, w *world) {
 	execIn(t, h, "pkill -f '^sshd: roo[t]'; systemctl stop busy")
 	ends(t, cmd, 0)
 	w.wantTally(t, "2/0 0/0 0/0")
-
 }
 
 func pendingShutdown(t *testing.T, w *world) {

@@ -49,7 +49,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 				return nil
 			})
 		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }, until: repairEmptyLog},
-				{code: doctor.CannotStart, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.CannotStart, apache: true, cause: func(t *testing.T, s *scene) {
 			steps(sh(`chown -R root:root $txns && chmod 700 $txns`), restart)(t, s)
 			if s.apache { // only its log has the cause
 				s.expect(doctor.ServerFailed, doctor.Error, s.h)
@@ -60,7 +60,6 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 			}
 		}},
 		{code: doctor.ServerFailed, cause: dropIn("ExecStartPre=/bin/false"), person: dropIn("")},
-
 		{code: doctor.NotAnswering, apache: true, cause: sh(`systemctl kill -s STOP $unit`)},
 		{code: doctor.HostDown, apache: true, cause: func(t *testing.T, s *scene) { must(t, s.h.Kill(t.Context())) },
 			person: func(t *testing.T, s *scene) { must(t, s.h.Boot(t.Context())) }},
@@ -227,7 +226,7 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.Code(condition.DiskStalled): hardware, doctor.Code(condition.LinkUnsteady): hardware, doctor.Code(condition.QuorumPortClosed): hardware,
 
-		 doctor.AddressWrong: reported, doctor.ElectionPortClosed: reported, doctor.Unsupervised: reported,
+		doctor.AddressWrong: reported, doctor.ElectionPortClosed: reported, doctor.Unsupervised: reported,
 		doctor.Code(condition.ClientsDropped): reported,
 		doctor.Unlisted:                       "it needs a host that is removed: TestHealth in test/hosts/e2e", doctor.NotExamined: "no command repairs a login: TestHealth in test/hosts/e2e",
 

@@ -74,7 +74,7 @@ func (j judge) needsNewProcess(c plan.Launch) string {
 	switch {
 	case !j.State.Serving[v.Name]:
 		return "the server does not serve"
-		case j.losesQuorum(v):
+	case j.losesQuorum(v):
 		return "the server has no quorum until it restarts with the new member list"
 	case c.Move != nil || c.Rename != nil || len(c.Update.Leaves) > 0 || was.ConfigFile() != v.ConfigFile() || was.Paths.DataDir != v.Paths.DataDir || process.Lost:
 		return "the name or the paths of the server change"

@@ -288,7 +288,7 @@ var tables = map[string][]row{
 		when("a release that cannot", "zkctl before 0.5.0", func(w *world) {
 			w.plan.Hosts()[1].Starts[0].Do.Program = &action.Replacement{Next: program.Info{Version: "v0.4.0"}}
 		}),
-				when("one of four voters leaves", "2 clients will stay connected.", func(w *world) { w.State.Servers[1].Members = []int{1, 2, 3, 4} }),
+		when("one of four voters leaves", "2 clients will stay connected.", func(w *world) { w.State.Servers[1].Members = []int{1, 2, 3, 4} }),
 		when("and another is down", "no quorum until it restarts", zk3Down, func(w *world) { w.State.Servers[1].Members = []int{1, 2, 3, 4} }),
 		when("one of two voters leaves", "no quorum until it restarts", func(w *world) { w.State.Servers[1].Members = []int{2, 4} }),
 		when("a reboot", "the host reboots", inTurn(plan.Turn{Servers: []string{"zk2"}, Stops: "the host reboots"})),

@@ -82,7 +82,7 @@ func Plan(in plan.Inputs, j Job) plan.Plan {
 	if !in.Hosts.Sure() {
 		return out
 	}
-		// The first stage also exists without a machine, as when all chosen hosts are sick.
+	// The first stage also exists without a machine, as when all chosen hosts are sick.
 	out.Stages = []plan.Stage{{Hosts: lists.Map(in.Hosts.Machines, emptyPart)}}
 	var errs []error
 	for i, m := range in.Hosts.Machines {

@@ -19,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
-
 )
 
 // bootPatience is how long a host that has rebooted gets to start a server itself.
@@ -82,8 +81,7 @@ func (v Visit) actions(r *plan.Run, planned plan.Turn, starts []plan.Start) *rol
 		if it.state.GoesDown { // through the command
 			return reboot(ctx)
 		}
-				return it.beforeReboot(ctx)
-
+		return it.beforeReboot(ctx)
 	})
 	t.Add(roll.Work, reboot)
 	t.Add(roll.Start, func(ctx context.Context) error { return it.startServers(ctx, r.Serves) })
@@ -191,16 +189,14 @@ func (v *visit) readMounts(ctx context.Context) (mounts []string, err error) {
 
 // awaitMounts waits until the data are where they were. A server must not start on the directory below a missing disk.
 func (v *visit) awaitMounts(ctx context.Context) error {
-		var missing string
+	var missing string
 	var readErr error
 	err := v.Prober.Until(ctx, v.Opts.Timeout, func() bool {
 		var now []string
 		if now, readErr = v.readMounts(ctx); readErr == nil {
-
 			missing = lists.First(v.mounts, func(was string) bool { return !slices.Contains(now, was) })
 		}
-				return readErr == nil && missing == "" || errors.Is(readErr, transport.ErrConnectionLost)
-
+		return readErr == nil && missing == "" || errors.Is(readErr, transport.ErrConnectionLost)
 	})
 	if err != nil && missing != "" {
 		return &problem.Problem{Op: "start", On: v.On[0].Name, Err: errors.New(missing + ", which is not mounted there now"), Do: "mount it, check /etc/fstab, and run this command again"}
@@ -209,7 +205,6 @@ func (v *visit) awaitMounts(ctx context.Context) error {
 		return fmt.Errorf("%s: ZooKeeper was not started there: %w", v.On[0].Name, readErr)
 	}
 	return cmp.Or(err, readErr)
-
 }
 
 // startServers starts the servers that the host has not started itself. With wait, it returns when they have caught up.

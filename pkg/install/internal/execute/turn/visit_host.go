@@ -160,13 +160,12 @@ func (v *visit) reboot(ctx context.Context) error {
 			}
 		}
 	}
-		return v.awaitReturn(ctx, func() bool { return v.state.Boot != before })
+	return v.awaitReturn(ctx, func() bool { return v.state.Boot != before })
 }
 
 // awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
 func (v *visit) awaitReturn(ctx context.Context, wanted func() bool) error {
 	err := v.reconnect(ctx, wanted)
-
 	if v.busy = err != nil; err == nil {
 		return nil
 	}
