@@ -240,6 +240,12 @@ func TestFindings(t *testing.T) {
 			stopped(f).Host.Log.Cause = DataCorrupt // no snapshot can be read
 			f.Faults = []hostfact.Fault{{Kind: hostfact.Start, Server: "zk3", What: "zookeeper cannot use /d/log.1"}}
 		}, CannotStart, "zk3", "cannot use /d/log.1", "zkctl install -i hosts.yaml"},
+		"certificate is not valid yet": {func(f *Facts) {
+			const what = "the certificate is not valid before noon"
+			f.Servers[0].Host.Certs[0].File = "/etc/zkctl/managed-tls/server.pem"
+			f.Servers[0].Status.Conditions = []condition.Condition{{Code: condition.CertificateInvalid, Gravity: condition.Error, Text: what + ", so TLS fails", Do: "renew it"}}
+			f.Faults = []hostfact.Fault{{Kind: hostfact.Start, Server: "zk1", What: what}}
+		}, Code(condition.CertificateInvalid), "zk1", "not valid before", "zkctl tls rotate -i hosts.yaml"},
 		"will not start again": {func(f *Facts) {
 			f.Faults = []hostfact.Fault{{Kind: hostfact.Start, Server: "zk1", What: "/d is read-only", Do: "mount it for writing", Command: "mount -o remount,rw /d"}}
 		}, CannotStart, "zk1", "read-only", "ssh zk1 sudo mount -o remount,rw /d"},

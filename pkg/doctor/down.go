@@ -50,7 +50,7 @@ func fragile(f Facts, s Server) (out []Finding) {
 		causes = causes[3:]
 	}
 	for _, cause := range causes {
-		if found, ok := cause(f, s); ok {
+		if found, ok := cause(f, s); ok && !s.says(found.What) {
 			found.On, found.Severity, found.Since = s.Name, Warning, time.Time{}
 			found.Why = "the server runs, but will not start again"
 			out = append(out, found)

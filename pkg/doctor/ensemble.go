@@ -184,6 +184,11 @@ func conditions(f Facts) []Finding {
 	return out
 }
 
+// says reports whether a condition of the server begins with a text. That fault then has its finding already.
+func (s Server) says(text string) bool {
+	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return strings.HasPrefix(c.Text, text) })
+}
+
 func (s Server) reports(code condition.Code) bool {
 	return slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return c.Code == code })
 }
