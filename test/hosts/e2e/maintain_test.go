@@ -34,6 +34,7 @@ func TestMaintenance(t *testing.T) {
 				{name: "command left running", run: commandLeftRunning},
 				{name: "command that reboots", run: commandReboots},
 				{name: "command that cuts the connection", run: commandCutsConnection},
+				{name: "lost reboot request", run: lostRebootRequest},
 				{name: "firewall after the reboot", run: firewallAfterReboot},
 				{name: "missing disk", run: diskAfterReboot},
 				{name: "host does not return", run: hostDoesNotReturn},
@@ -200,6 +201,22 @@ func commandCutsConnection(t *testing.T, w *world) {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
 	w.wantTally(t, "0/1 0/0 0/0")
+}
+
+// A wrapper drops the first request for a reboot, and cuts the connection.
+func lostRebootRequest(t *testing.T, w *world) {
+	inv := w.leading(t)
+	wrapper := "/usr/local/sbin/reboot"
+	if w.flavour == testbed.Systemd {
+		wrapper = "/usr/local/sbin/systemctl"
+	}
+	undo(t, w.Servers[:1], "rm -f "+wrapper)
+	execIn(t, w.Servers[0], `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
+case "$0 $*" in *reboot*) rm "$0"; exec pkill -KILL -f '^sshd: roo[t]';; esac
+exec /bin/systemctl "$@"`)
+	w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")
+	execIn(t, w.Servers[0], "[ ! -e $1 ]", wrapper)
+	w.wantTally(t, "1/0 0/0 0/0")
 }
 
 // A rule that was never loaded closes the quorum port. That shows only when the last server that can lead is to stop.

@@ -151,8 +151,9 @@ func (v *visit) beforeReboot(ctx context.Context) error {
 // reboot reboots the machine, unless the command has begun that, and waits until it has another boot id.
 func (v *visit) reboot(ctx context.Context) error {
 	name, before := v.On[0].Name, v.state.Boot
+	var err error
 	if v.busy = true; !v.state.GoesDown {
-		err := v.host.Reboot(context.WithoutCancel(ctx))
+		err = v.host.Reboot(context.WithoutCancel(ctx))
 		if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code > 0 && exit.Code < 128 { // the shutdown may end it with a signal
 			if st, lost := v.host.State(ctx); lost == nil && !st.GoesDown && st.Boot == before {
 				v.busy = false
@@ -160,7 +161,13 @@ func (v *visit) reboot(ctx context.Context) error {
 			}
 		}
 	}
-	return v.awaitReturn(ctx, func() bool { return v.state.Boot != before })
+	return v.awaitReturn(ctx, func() bool {
+		if v.state.Boot == before && !v.state.GoesDown && errors.Is(err, transport.ErrConnectionLost) {
+			// The request has not arrived. This connection belongs to the old boot, so it cannot cause a second reboot.
+			err = v.host.Reboot(ctx)
+		}
+		return v.state.Boot != before
+	})
 }
 
 // awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
