@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -174,7 +175,18 @@ func (e *editor) set(key, value string) ([]byte, error) {
 		return e.replace(start, end, want, value, quoted)
 	}
 	start, between := e.offset(item.Content[0]), e.between(item)
-	return e.replace(start, start, want, key+": "+value+between, key+": "+quoted+between)
+	return e.replace(start, start, want, e.word(key)+": "+e.word(value)+between, key+": "+quoted+between)
+}
+
+// isJSON reports whether the file is JSON. It must stay JSON, because other programs may read it.
+func (e *editor) isJSON() bool { return json.Valid(e.text) }
+
+// word returns a key or a simple string as this file has to write it.
+func (e *editor) word(s string) string {
+	if e.isJSON() {
+		return strconv.Quote(s)
+	}
+	return s
 }
 
 // between returns the text between a new first entry of a mapping and the next one.
@@ -307,6 +319,8 @@ func (e *editor) flowItem() (start, end int) {
 	comma := after < len(e.text) && e.text[after] == ','
 	if comma {
 		after++
+	} else if e.isJSON() && e.at > 0 { // JSON allows no comma after the last host
+		return bytes.LastIndexByte(e.text[:start], ','), end
 	}
 	after += len(e.text[after:]) - len(bytes.TrimLeft(e.text[after:], " \t"))
 	from, _ := slices.BinarySearch(e.lines, start+1)

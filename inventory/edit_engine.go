@@ -153,14 +153,14 @@ func setEngineKey(src Source, at int, engine Engine) ([]byte, error) {
 	n.pairs = append(n.pairs, pair{&node{text: "engine"}, &node{text: string(engine)}})
 	if _, value := child(written, "engine"); value != nil {
 		start := e.offset(value)
-		return e.replace(start, e.scalarEnd(start, value), want, string(engine))
+		return e.replace(start, e.scalarEnd(start, value), want, e.word(string(engine)))
 	}
 	next := written.Content[0]
 	if len(written.Content) > 2 { // after the name
 		next = written.Content[2]
 	}
 	start := e.offset(next)
-	return e.replace(start, start, want, "engine: "+string(engine)+e.between(written))
+	return e.replace(start, start, want, e.word("engine")+": "+e.word(string(engine))+e.between(written))
 }
 
 // removeKey removes a key with its value from the top level or from a host, if it is there.

@@ -52,12 +52,12 @@ func (e *editor) setManaged(word string) ([]byte, error) {
 	}
 	section.pairs = append(section.pairs, value)
 	start := e.offset(tls.Content[0])
-	return e.replace(start, start, want, "managed: "+word+e.between(tls))
+	return e.replace(start, start, want, e.word("managed")+": "+word+e.between(tls))
 }
 
 // addManaged adds the section tls: in the place of an empty one, or above the hosts and the comments that belong to them.
 func (e *editor) addManaged(want *node, empty *yaml.Node, word string) ([]byte, error) {
-	flow := "{managed: " + word + "}"
+	flow := "{" + e.word("managed") + ": " + word + "}"
 	if empty != nil {
 		start := e.offset(empty)
 		if empty.Value == "" && empty.Kind == yaml.ScalarNode { // "tls:" without a value
@@ -65,12 +65,15 @@ func (e *editor) addManaged(want *node, empty *yaml.Node, word string) ([]byte, 
 			start = e.offset(key) + len("tls:")
 			return e.replace(start, start, want, " "+flow)
 		}
+		if empty.Kind == yaml.ScalarNode { // null
+			return e.replace(start, e.scalarEnd(start, empty), want, flow)
+		}
 		return e.replace(start, max(flowEnd(e.text, start), start+len(empty.Value)), want, flow)
 	}
 	hosts, _ := child(e.root, "hosts")
 	if e.root.Style&yaml.FlowStyle != 0 {
 		start := e.offset(hosts)
-		return e.replace(start, start, want, "tls: "+flow+", ")
+		return e.replace(start, start, want, e.word("tls")+": "+flow+", ")
 	}
 	line := hosts.Line
 	for line > 1 && len(e.line(line-1)) > hosts.Column-1 && e.line(line - 1)[hosts.Column-1] == '#' {
