@@ -29,7 +29,8 @@ func (j *journey) omits(line, pattern string) {
 func (j *journey) bindToLoopback() {
 	j.t.Helper()
 	j.everywhere("echo clientPortAddress=127.0.0.1 >>" + j.Site.Config + "; systemctl restart kafka-zookeeper")
-	j.everywhere(`timeout 120 bash -c 'until (echo srvr >&0; grep -q Mode) <>/dev/tcp/127.0.0.1/2181; do sleep 0.2; done' 2>/dev/null`)
+	// A standalone Apache server that is still starting fails to close the connection, so each try has a time limit.
+	j.everywhere(`timeout 120 bash -c 'until (echo srvr >&0; timeout 5 grep -q Mode) <>/dev/tcp/127.0.0.1/2181; do sleep 0.2; done' 2>/dev/null`)
 	j.adopt()
 }
 
