@@ -66,7 +66,7 @@ test-sample: runner ## cases that test-integration has left out, for MINUTES (4)
 verify: runner ## lint, and the suites that the change since BASE concerns; 15 minutes (root on Debian)
 	@$(call runner,verify,test-deps test-binary) $(if $(BASE),-base '$(BASE)')
 
-qualify: runner ## all suites, or SUITES, with every case; continues after an interruption; six hours or more (root on Debian)
+qualify: runner ## all suites, or SUITES, with every case; continues after an interruption; 15 hours or more on two cores (root on Debian)
 	@$(call runner,qualify,$(ALL_DEPS) $(RELEASED)) $(SUITES)
 
 test-status: runner ## for each suite: passed, flaky, failed, stale or never run
