@@ -19,6 +19,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
@@ -158,5 +159,8 @@ func TestWaitForEndedProcess(t *testing.T) {
 	_, err := session(t, inv, func(o *Options) { o.Timeout = time.Hour }).Verify(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "the process of zk2 has ended") {
 		t.Errorf("got %v", err)
+	}
+	if p, ok := errors.AsType[*problem.Problem](err); !ok || !strings.HasSuffix(p.Do, "zkctl start --only zk2") {
+		t.Errorf("no advice to start zk2: %#v", p)
 	}
 }

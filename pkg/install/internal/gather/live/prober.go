@@ -120,11 +120,25 @@ func (pr *Prober) Verify(ctx context.Context) (fourletter.Ensemble, error) {
 	if err != nil {
 		why := append(slices.Clone(ensemble.Reasons), pr.Complaints(ctx, ensemble)...)
 		err = &problem.Problem{Op: "verify the ensemble", Err: fmt.Errorf("%w: %s", err, strings.Join(why, "; ")),
-			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")"}
+			Do: "see the servers' logs (" + pr.Hosts.LogFiles() + ")" + pr.startAdvice(ensemble)}
 		return ensemble, end(whole, errors.Join(closed, err))
 	}
 	pr.warnOfClientPorts(ctx)
 	return ensemble, end(whole, nil)
+}
+
+// startAdvice says how to start the chosen servers that do not answer. Repeating the run may not start them.
+func (pr *Prober) startAdvice(e fourletter.Ensemble) string {
+	var silent []string
+	for i, v := range pr.Hosts.Servers {
+		if pr.Hosts.Chosen(v) && e.Members[i].State == fourletter.Unreachable {
+			silent = append(silent, v.Name)
+		}
+	}
+	if len(silent) == 0 {
+		return ""
+	}
+	return "; if a server has stopped, fix the cause, and run zkctl start --only " + strings.Join(silent, " --only ")
 }
 
 // healthyInItself reports whether the servers are healthy, apart from a conflict with servers outside the ensemble. No wait ends that.
