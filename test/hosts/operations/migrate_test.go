@@ -193,13 +193,33 @@ func (s *scene) revive(t *testing.T, output string) bool {
 	if s.Status(t, inventory).Leader == h.Name { // it can win the election that its own failure has caused
 		s.elects++
 	}
-	if s.Sh(t, line(verb+" --yes --timeout 20s --only "+h.Name)).Code == 1 && len(running(h)) == 0 {
+	if !s.startApache(t, verb+" --timeout 20s", h) && len(running(h)) == 0 {
 		t.Logf("Apache ZooKeeper on %s cannot read its own log, so it gets the data of its leader", h.Name)
 		harness.Exec(t, h, `for dir in $1 $2; do mv "$dir/version-2" "$dir/damaged"; done`, s.site.DataDir, s.site.DataLogDir)
-		s.Expect(t, 0, line("start --yes --only "+h.Name))
+		if !s.startApache(t, "start", h) {
+			t.Fatalf("Apache ZooKeeper on %s does not start", h.Name)
+		}
 	}
 	s.Healthy(t, inventory)
 	return true
+}
+
+// startApache runs start or restart for a host, and reports whether that worked. In the layout Debian the command line has a
+// secret, so without systemd zkctl refers to the program that manages the server.
+func (s *scene) startApache(t *testing.T, command string, h *testbed.Host) bool {
+	t.Helper()
+	if result := s.Sh(t, line(command+" --yes --only "+h.Name)); !strings.Contains(result.All(), "the inventory does not say how") {
+		return result.Code == 0
+	}
+	harness.Exec(t, h, "/etc/init.d/zookeeper restart")
+	serves := false
+	fixture.Eventually(t, "the server of "+h.Name+" serves or has ended", func() error {
+		if serves = s.Status(t, inventory).Serves(h.Name); !serves && len(running(h)) > 0 {
+			return fmt.Errorf("it runs %q", running(h))
+		}
+		return nil
+	})
+	return serves
 }
 
 // judgeEngines checks that each host runs one server, of the engine that the operation ends with. The inventory must agree, or
