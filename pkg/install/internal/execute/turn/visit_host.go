@@ -161,13 +161,20 @@ func (v *visit) reboot(ctx context.Context) error {
 			}
 		}
 	}
-	return v.awaitReturn(ctx, func() bool {
+	quorum, release := v.UntilOutage(ctx)
+	defer release()
+	var outage error
+	gone := v.awaitReturn(ctx, func() bool {
 		if v.state.Boot == before && !v.state.GoesDown && errors.Is(err, transport.ErrConnectionLost) {
 			// The request has not arrived. This connection belongs to the old boot, so it cannot cause a second reboot.
+			if outage = context.Cause(quorum); outage != nil {
+				return true // the others need this server
+			}
 			err = v.host.Reboot(ctx)
 		}
 		return v.state.Boot != before
 	})
+	return cmp.Or(gone, outage)
 }
 
 // awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
