@@ -54,7 +54,9 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 			h.t.Error(err)
 		}
 		if out = "{}"; r.Action == datacopy.Complete {
+			h.mu.Lock()
 			h.apache = r.To.DataDir == simApacheData
+			h.mu.Unlock()
 			h.setData(h.history, h.zxid)
 		}
 	default:

@@ -136,7 +136,9 @@ func (h *simHost) Run(ctx context.Context, cmd transport.Command) (_ transport.R
 	case has("--help"):
 		out = "--expire-sessions --epoch --history"
 	case has("force-new-ensemble"):
+		h.mu.Lock()
 		h.voters, h.role = []int{h.id}, fourletter.ModeStandalone
+		h.mu.Unlock()
 		h.setData(simHistory+1, simZxid+1<<40)
 	default:
 		return h.fakeHost.Run(ctx, cmd)
@@ -144,22 +146,29 @@ func (h *simHost) Run(ctx context.Context, cmd transport.Command) (_ transport.R
 	return transport.Result{Stdout: []byte(out)}, err
 }
 
+// model returns the present state of the server. zkctl asks the servers while it changes a host.
+func (h *simHost) model() simHost {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return *h
+}
+
 func (h *simHost) answer(word string) string {
-	switch {
+	switch m := h.model(); {
 	case !h.runs():
 		return ""
-	case word == fourletter.Envi && h.memory:
-		key, value := condition.Condition{Code: condition.FilesGone, Gravity: condition.Error, Text: fmt.Sprintf("it keeps its data up to %#x in memory", h.zxid)}.Pair()
+	case word == fourletter.Envi && m.memory:
+		key, value := condition.Condition{Code: condition.FilesGone, Gravity: condition.Error, Text: fmt.Sprintf("it keeps its data up to %#x in memory", m.zxid)}.Pair()
 		return "Environment:\nzookeeper.version=3.9.0\n" + key + "=" + value + "\n"
 	case word == fourletter.Envi:
 		return "Environment:\nzookeeper.version=3.9.0\n"
-	case h.role == "":
+	case m.role == "":
 		return fourletter.NotServingAnswer
 	case word == fourletter.Srvr:
-		return fmt.Sprintf("Zookeeper version: 3.9.0, built on x\nLatency min/avg/max: 0/0.0/0\nReceived: 1\nSent: 1\nConnections: 1\nOutstanding: 0\nZxid: %#x\nMode: %s\nNode count: 5\n", h.zxid, h.role)
+		return fmt.Sprintf("Zookeeper version: 3.9.0, built on x\nLatency min/avg/max: 0/0.0/0\nReceived: 1\nSent: 1\nConnections: 1\nOutstanding: 0\nZxid: %#x\nMode: %s\nNode count: 5\n", m.zxid, m.role)
 	case word == fourletter.Logn:
 		var b strings.Builder
-		if err := (fourletter.LognAnswer{Logins: h.clients}).Write(&b); err != nil {
+		if err := (fourletter.LognAnswer{Logins: m.clients}).Write(&b); err != nil {
 			h.t.Error(err)
 		}
 		return b.String()

@@ -36,12 +36,13 @@ func (h *simHost) serve(conn net.Conn) error {
 			return err
 		}
 		request := make([]byte, binary.BigEndian.Uint32(head))
-		if _, err := io.ReadFull(conn, request); err != nil || h.role == "" {
+		m := h.model()
+		if _, err := io.ReadFull(conn, request); err != nil || m.role == "" {
 			return err
 		}
 		reply := "\x00\x00\x00\x00" + "\x00\x00\x75\x30" + "session1" + simFramed("password of this") // version, 30 s, id
 		if !first {
-			if reply = h.reply(request); reply == "" {
+			if reply = m.reply(request); reply == "" {
 				return nil
 			}
 		}

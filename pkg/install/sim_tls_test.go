@@ -15,7 +15,9 @@ const simTLSDir = "/etc/zkctl/managed-tls/"
 
 // newKey is zkctl server new-key. Package authority needs real files.
 func (h *simHost) newKey() (string, error) {
+	h.mu.Lock()
 	h.keyDir = h.t.TempDir()
+	h.mu.Unlock()
 	request, err := authority.NewRequest(h.keyDir)
 	return string(request), err
 }
