@@ -35,6 +35,8 @@ func TestMaintenance(t *testing.T) {
 				{name: "command that reboots", run: commandReboots},
 				{name: "command that cuts the connection", run: commandCutsConnection},
 				{name: "lost reboot request", run: lostRebootRequest},
+				{name: "lost reboot request and a refusal", run: lostAndRefusedReboot},
+				{name: "lost reboot request and an outage", run: lostRebootDuringOutage},
 				{name: "firewall after the reboot", run: firewallAfterReboot},
 				{name: "missing disk", run: diskAfterReboot},
 				{name: "host does not return", run: hostDoesNotReturn},
@@ -203,20 +205,50 @@ func commandCutsConnection(t *testing.T, w *world) {
 	w.wantTally(t, "0/1 0/0 0/0")
 }
 
-// A wrapper drops the first request for a reboot, and cuts the connection.
-func lostRebootRequest(t *testing.T, w *world) {
-	inv := w.leading(t)
+// loseRebootRequest starts a reboot of h1. A wrapper there holds the first request until cut is called, which ends the connection.
+// For later requests it runs the shell command again, in which $0 is the wrapper.
+func (w *world) loseRebootRequest(t *testing.T, again string) (_ *fixture.Cmd, cut func()) {
+	t.Helper()
+	inv, h := w.leading(t), w.Servers[0]
 	wrapper := "/usr/local/sbin/reboot"
 	if w.flavour == testbed.Systemd {
 		wrapper = "/usr/local/sbin/systemctl"
 	}
-	undo(t, w.Servers[:1], "rm -f "+wrapper)
-	execIn(t, w.Servers[0], `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
-case "$0 $*" in *reboot*) rm "$0"; exec pkill -KILL -f '^sshd: roo[t]';; esac
-exec /bin/systemctl "$@"`)
-	w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")
-	execIn(t, w.Servers[0], "[ ! -e $1 ]", wrapper)
+	undo(t, w.Servers[:1], "rm -f /run/requested "+wrapper)
+	execIn(t, h, `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
+case "$0 $*" in *reboot*) ;; *) exec /bin/systemctl "$@";; esac
+if [ -e /run/requested ]; then `+again+`; fi
+touch /run/requested; until rm /run/go-on 2>/dev/null; do sleep 0.2; done
+exec pkill -KILL -f '^sshd: roo[t]'`)
+	cmd := w.Command(t, fixture.Line("restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")).Start(t)
+	cmd.Until(t, "the request", func() bool { return strings.Contains(execIn(t, h, "ls /run"), "requested") })
+	return cmd, func() { execIn(t, h, "touch /run/go-on") }
+}
+
+const realReboot = `rm "$0"; exec "${0##*/}" "$@"`
+
+func lostRebootRequest(t *testing.T, w *world) {
+	cmd, cut := w.loseRebootRequest(t, realReboot)
+	cut()
+	ends(t, cmd, 0)
 	w.wantTally(t, "1/0 0/0 0/0")
+}
+
+func lostAndRefusedReboot(t *testing.T, w *world) {
+	cmd, cut := w.loseRebootRequest(t, "echo not today >&2; exit 1")
+	cut()
+	says(t, ends(t, cmd, 1), "not today", "started there again")
+	w.wantTally(t, "0/0 0/0 0/0")
+}
+
+func lostRebootDuringOutage(t *testing.T, w *world) {
+	cmd, cut := w.loseRebootRequest(t, realReboot)
+	execIn(t, w.Servers[1], "systemctl stop zkctl-h2 || /etc/init.d/zkctl-h2 stop")
+	cmd.Until(t, "the outage", func() bool { return strings.Contains(cmd.Text(), "have lost their quorum") })
+	cut()
+	says(t, ends(t, cmd, 1), "started there again")
+	w.wantTally(t, "0/0 0/0 0/0")
+	execIn(t, w.Servers[1], "systemctl start zkctl-h2 || /etc/init.d/zkctl-h2 start")
 }
 
 // A rule that was never loaded closes the quorum port. That shows only when the last server that can lead is to stop.

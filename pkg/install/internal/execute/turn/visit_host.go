@@ -148,33 +148,39 @@ func (v *visit) beforeReboot(ctx context.Context) error {
 	return v.awaitInhibitors(ctx)
 }
 
-// reboot reboots the machine, unless the command has begun that, and waits until it has another boot id.
+// reboot reboots the machine, unless the command has begun that, and waits until it has another boot id. A request that was lost
+// with the connection is repeated once, after the same checks as the first one.
 func (v *visit) reboot(ctx context.Context) error {
-	name, before := v.On[0].Name, v.state.Boot
-	var err error
-	if v.busy = true; !v.state.GoesDown {
-		err = v.host.Reboot(context.WithoutCancel(ctx))
-		if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code > 0 && exit.Code < 128 { // the shutdown may end it with a signal
-			if st, lost := v.host.State(ctx); lost == nil && !st.GoesDown && st.Boot == before {
-				v.busy = false
-				return &problem.Problem{Op: "reboot", On: name, Err: driver.LastWords(err), Do: "try it on that host; with systemd, systemd-inhibit --list shows what may prevent it"}
-			}
+	before := v.state.Boot
+	for first := true; ; first = false {
+		lost, err := v.requestReboot(ctx)
+		if err == nil {
+			err = v.awaitReturn(ctx, func() bool { return v.state.Boot != before || first && lost && !v.state.GoesDown })
+		}
+		if err != nil || v.state.Boot != before {
+			return err
+		}
+		// If the first request takes effect late, this connection ends. So the host cannot reboot twice.
+		if err := cmp.Or(v.awaitInhibitors(ctx), v.Outage()); err != nil && !errors.Is(err, transport.ErrConnectionLost) {
+			return err
 		}
 	}
-	quorum, release := v.UntilOutage(ctx)
-	defer release()
-	var outage error
-	gone := v.awaitReturn(ctx, func() bool {
-		if v.state.Boot == before && !v.state.GoesDown && errors.Is(err, transport.ErrConnectionLost) {
-			// The request has not arrived. This connection belongs to the old boot, so it cannot cause a second reboot.
-			if outage = context.Cause(quorum); outage != nil {
-				return true // the others need this server
-			}
-			err = v.host.Reboot(ctx)
+}
+
+// requestReboot asks the host to reboot, unless it goes down already. It reports whether the connection was lost meanwhile, and
+// returns an error if the host has refused.
+func (v *visit) requestReboot(ctx context.Context) (lost bool, refusal error) {
+	if v.busy = true; v.state.GoesDown {
+		return false, nil
+	}
+	err := v.host.Reboot(context.WithoutCancel(ctx))
+	if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code > 0 && exit.Code < 128 { // the shutdown may end it with a signal
+		if st, unread := v.host.State(ctx); unread == nil && !st.GoesDown && st.Boot == v.state.Boot {
+			v.busy = false
+			return false, &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: driver.LastWords(err), Do: "try it on that host; with systemd, systemd-inhibit --list shows what may prevent it"}
 		}
-		return v.state.Boot != before
-	})
-	return cmp.Or(gone, outage)
+	}
+	return errors.Is(err, transport.ErrConnectionLost), nil
 }
 
 // awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
