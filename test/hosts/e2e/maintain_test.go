@@ -243,12 +243,13 @@ func lostAndRefusedReboot(t *testing.T, w *world) {
 
 func lostRebootDuringOutage(t *testing.T, w *world) {
 	cmd, cut := w.loseRebootRequest(t, realReboot)
-	execIn(t, w.Servers[1], "systemctl stop zkctl-h2 || /etc/init.d/zkctl-h2 stop")
+	must(t, w.Servers[1].Kill(t.Context()))
 	cmd.Until(t, "the outage", func() bool { return strings.Contains(cmd.Text(), "have lost their quorum") })
 	cut()
 	says(t, ends(t, cmd, 1), "started there again")
-	w.wantTally(t, "0/0 0/0 0/0")
-	execIn(t, w.Servers[1], "systemctl start zkctl-h2 || /etc/init.d/zkctl-h2 start")
+	must(t, w.Servers[1].Boot(t.Context()))
+	w.wantTally(t, "0/0 1/0 0/0")
+	w.bare(t) // h2 still has the lock
 }
 
 // A rule that was never loaded closes the quorum port. That shows only when the last server that can lead is to stop.
