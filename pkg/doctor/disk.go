@@ -72,6 +72,7 @@ func (f Facts) disks(s Server) (out []Finding) {
 				found.Advice = "free some space, then restart the server" + strings.TrimPrefix(found.Advice, advice)
 				found.Commands = commands(f.purge(s), f.restart(s))
 			}
+			found.Advice += f.afterFullDisk(s)
 		}
 		if keepFor := s.Host.Purge.KeepFor; keepFor > 0 {
 			found.Advice += ". purge.keepFor keeps the files of " + humanize.Duration(keepFor) + "; shorten it, or purge with --keep-for 0"
@@ -79,6 +80,15 @@ func (f Facts) disks(s Server) (out []Finding) {
 		out = append(out, found)
 	}
 	return out
+}
+
+// afterFullDisk returns the last part of the advice for a full disk. Apache's server may skip the transactions that it could not
+// log, and serve without them after its next start.
+func (f Facts) afterFullDisk(s Server) string {
+	if !f.apache(s) {
+		return ""
+	}
+	return ". Apache ZooKeeper can lose writes on a full disk: afterwards, check with zkctl status that all servers have the same number of znodes, and run zkctl doctor again"
 }
 
 // lacksRoomFor says that the history which a purge keeps will not fit on the disk, or returns "".

@@ -485,3 +485,19 @@ func TestNoQuorum(t *testing.T) {
 	}
 	testutil.Contains(t, found[2].What, "2 of 3 voters", "zk2, zk3 are down", "zk1 does not reach server 2: timeout")
 }
+
+func TestFullDiskWarnsOfLostWrites(t *testing.T) {
+	for _, apache := range []bool{false, true} {
+		for _, down := range []bool{false, true} {
+			f := healthy()
+			if down {
+				stopped(&f)
+			}
+			f.Servers[2].Host.Apache, f.Servers[2].Host.Disks[0].Free = apache, 0
+			warns := slices.ContainsFunc(Diagnose(f), func(x Finding) bool { return x.Code == DiskFull && strings.Contains(x.Advice, "can lose writes") })
+			if warns != apache {
+				t.Errorf("apache %t, down %t: warns %t", apache, down, warns)
+			}
+		}
+	}
+}

@@ -164,7 +164,7 @@ func diskFull(f Facts, s Server) (Finding, bool) {
 		advice = "free some space, then start the server. The largest files are " + strings.Join(files, ", ")
 	}
 	return Finding{
-		Code: DiskFull, What: d.isFull(), Since: s.since(), Advice: advice, Commands: commands(f.purge(s), f.start(s)),
+		Code: DiskFull, What: d.isFull(), Since: s.since(), Advice: advice + f.afterFullDisk(s), Commands: commands(f.purge(s), f.start(s)),
 	}, true
 }
 

@@ -48,7 +48,7 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 				}
 				return nil
 			})
-		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }, until: repairEmptyLog},
+		}, person: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }, until: steps(repairEmptyLog, repairTree)},
 		{code: doctor.CannotStart, apache: true, cause: func(t *testing.T, s *scene) {
 			steps(sh(`chown -R root:root $txns && chmod 700 $txns`), restart)(t, s)
 			if s.apache { // only its log has the cause
@@ -350,6 +350,20 @@ func repairEmptyLog(t *testing.T, s *scene) {
 		_, err := hostclient.Srvr(t.Context(), s.Controller(), s.h.Name+":2181", 5*time.Second)
 		return err
 	})
+}
+
+// repairTree lets doctor compare the trees. If Apache's server has lost writes on the full disk, it follows the advice for that.
+func repairTree(t *testing.T, s *scene) {
+	if !s.apache {
+		return
+	}
+	s.Fill(t, 128, 10, s.h)
+	for _, found := range s.doctor(t).Findings {
+		if found.Code == doctor.Code(condition.TreeDiffers) && found.On == s.h.Name {
+			t.Log(found)
+			sh(`systemctl stop $unit; mv $data/version-2 $data/wrong && systemctl start $unit`)(t, s)
+		}
+	}
 }
 
 // heal repairs the network.

@@ -99,6 +99,10 @@ func (w *world) noFindings(t *testing.T) (flaps bool) {
 	t.Helper()
 	eventually(t, "no finding", func() error {
 		d := w.doctor(t)
+		if len(d.Findings) == 0 && strings.Contains(fmt.Sprint(d.Notes), "and 128 writes") { // Apache also counts false digest mismatches
+			t.Log(d.Notes)
+			w.Fill(t, 128, 10, w.Servers...)
+		}
 		flaps = len(d.Findings) > 0 && !slices.ContainsFunc(d.Findings, func(f fixture.Finding) bool { return f.Code != doctor.Flapping })
 		if !flaps && (d.Status != 0 || len(d.Findings) > 0) || len(d.Notes) > 0 {
 			return fmt.Errorf("exit status %d\n%s%v", d.Status, d.Text(), d.Notes)
