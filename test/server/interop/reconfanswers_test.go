@@ -162,11 +162,18 @@ func (c reconfigCase) play(r *reconfigurer) string {
 	return fmt.Sprintf("%v\n%s", err, sortAddresses(loopback.ReplaceAllString(cutVersion(after), "")))
 }
 
-// sortAddresses sorts the addresses of each server. Apache lists those of one host in the order of a hash set, which
-// depends on the IP address.
+// sortAddresses sorts the quorum addresses and the election addresses of each server. Apache keeps them in two hash sets,
+// so the order and the pairing of the ports of one host depend on its IP address.
 func sortAddresses(config string) string {
 	return regexp.MustCompile(`\d+:\d+:\d+(\|\d+:\d+:\d+)+`).ReplaceAllStringFunc(config, func(list string) string {
-		return strings.Join(slices.Sorted(strings.SplitSeq(list, "|")), "|")
+		var quorum, election []string
+		for address := range strings.SplitSeq(list, "|") {
+			part := strings.Split(address, ":")
+			quorum, election = append(quorum, part[0]+":"+part[1]), append(election, part[0]+":"+part[2])
+		}
+		slices.Sort(quorum)
+		slices.Sort(election)
+		return fmt.Sprint(quorum, election)
 	})
 }
 
