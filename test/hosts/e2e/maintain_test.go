@@ -34,6 +34,7 @@ func TestMaintenance(t *testing.T) {
 				{name: "command left running", run: commandLeftRunning},
 				{name: "command that reboots", run: commandReboots},
 				{name: "command that cuts the connection", run: commandCutsConnection},
+				{name: "unconfirmed start", run: unconfirmedStart},
 				{name: "lost reboot request", run: lostRebootRequest},
 				{name: "lost reboot request and a refusal", run: lostAndRefusedReboot},
 				{name: "lost reboot request and an outage", run: lostRebootDuringOutage},
@@ -202,6 +203,18 @@ func commandCutsConnection(t *testing.T, w *world) {
 	if says(t, out, "| 1\n", "| 30000\n", "patched h1"); strings.Count(out, "h1: | ") != 30001 {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
+	w.wantTally(t, "0/1 0/0 0/0")
+}
+
+// A wrapper of setsid cuts the connection after the command has started, and before zkctl has the answer.
+func unconfirmedStart(t *testing.T, w *world) {
+	const wrapper = "/usr/local/sbin/setsid"
+	inv := w.leading(t)
+	undo(t, w.Servers[:1], "rm -f "+wrapper)
+	execIn(t, w.Servers[0], `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
+rm "$0"; pkill -STOP -f '^sshd: roo[t]'; /usr/bin/setsid -w "$@"; exec pkill -KILL -f '^sshd: roo[t]'`)
+	says(t, w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", patch).All(), "patched h1")
+	execIn(t, w.Servers[0], "[ ! -e $1 ]", wrapper)
 	w.wantTally(t, "0/1 0/0 0/0")
 }
 

@@ -32,8 +32,7 @@ func (v *visit) runCommand(ctx context.Context) error {
 		return &problem.Problem{Op: "run the command on", On: v.On[0].Name, Err: err, Do: do}
 	}
 	if v.state.PID == 0 {
-		if err := v.host.Start(context.WithoutCancel(ctx), v.Job.Run); err != nil {
-			v.busy = errors.Is(err, transport.ErrConnectionLost)
+		if err := v.startCommand(ctx); err != nil {
 			return fail(err, "")
 		}
 	}
@@ -58,6 +57,22 @@ func (v *visit) runCommand(ctx context.Context) error {
 		return fail(errors.New("it was killed"), "see "+v.host.OutputFile()+" there. The next run repeats it on this host")
 	}
 	return nil
+}
+
+// startCommand starts the operator's command. A quick reboot may end the connection before the host confirms the start.
+// The state of the host then tells whether the command has begun.
+func (v *visit) startCommand(ctx context.Context) error {
+	err := v.host.Start(context.WithoutCancel(ctx), v.Job.Run)
+	if v.busy = errors.Is(err, transport.ErrConnectionLost); !v.busy {
+		return err
+	}
+	if err := v.reconnect(ctx, func() bool { return true }); err != nil {
+		return err
+	}
+	if v.state.Busy() || v.state.Status >= 0 || v.state.Rebooted() {
+		return nil
+	}
+	return err
 }
 
 // follow shows the output of the command, and returns when it has ended. The command may restart the network or sshd.
