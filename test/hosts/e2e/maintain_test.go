@@ -185,14 +185,14 @@ func commandLeftRunning(t *testing.T, w *world) {
 	says(t, ends(t, cmd, 0), "wait for the command that still runs", "| ended")
 }
 
-// The usual way to reboot only if that is needed.
+// The usual way to reboot only if that is needed. Without the trap, a fast shutdown can end the command, which counts as a failure.
 func commandReboots(t *testing.T, w *world) {
 	inv := w.leading(t)
 	if w.flavour == testbed.Plain {
 		t.Skip("its init has no runlevel")
 	}
 	wr := w.StartWriter(t)
-	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || systemctl --no-block reboot; }`)
+	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || { trap '' TERM HUP; systemctl --no-block reboot; }; }`)
 	w.wantTally(t, "1/1 0/1 1/1")
 	w.verify(t, wr, inv)
 }

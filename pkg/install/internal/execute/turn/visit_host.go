@@ -212,8 +212,17 @@ func (v *visit) awaitReturn(ctx context.Context, wanted func() bool) error {
 }
 
 // reconnect connects to the machine until its state is as wanted, and takes its locks again. Other machines may have been reached
-// through it.
-func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
+// through it. A host that shuts down may still accept a connection, and close it before the locks are taken.
+func (v *visit) reconnect(ctx context.Context, wanted func() bool) (err error) {
+	for range 3 {
+		if err = v.reconnectOnce(ctx, wanted); !errors.Is(err, transport.ErrConnectionLost) {
+			break
+		}
+	}
+	return err
+}
+
+func (v *visit) reconnectOnce(ctx context.Context, wanted func() bool) error {
 	for _, m := range v.On {
 		v.Locks.Held.Suspend(m.Name)
 	}
