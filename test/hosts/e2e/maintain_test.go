@@ -35,6 +35,10 @@ func TestMaintenance(t *testing.T) {
 				{name: "command that reboots", run: commandReboots},
 				{name: "command that cuts the connection", run: commandCutsConnection},
 				{name: "unconfirmed start", run: unconfirmedStart},
+				{name: "signal during the start", run: signalDuringStart},
+				{name: "reboot during the reconnection", run: rebootDuringReconnection},
+				{name: "delayed reboot", run: delayedReboot},
+				{name: "lost reboot request and an inhibitor", run: lostAndInhibitedReboot},
 				{name: "lost reboot request", run: lostRebootRequest},
 				{name: "lost reboot request and a refusal", run: lostAndRefusedReboot},
 				{name: "lost reboot request and an outage", run: lostRebootDuringOutage},
@@ -204,65 +208,6 @@ func commandCutsConnection(t *testing.T, w *world) {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
 	w.wantTally(t, "0/1 0/0 0/0")
-}
-
-// A wrapper of setsid cuts the connection after the command has started, and before zkctl has the answer.
-func unconfirmedStart(t *testing.T, w *world) {
-	const wrapper = "/usr/local/sbin/setsid"
-	inv := w.leading(t)
-	undo(t, w.Servers[:1], "rm -f "+wrapper)
-	execIn(t, w.Servers[0], `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
-rm "$0"; pkill -STOP -f '^sshd: roo[t]'; /usr/bin/setsid -w "$@"; exec pkill -KILL -f '^sshd: roo[t]'`)
-	says(t, w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", patch).All(), "patched h1")
-	execIn(t, w.Servers[0], "[ ! -e $1 ]", wrapper)
-	w.wantTally(t, "0/1 0/0 0/0")
-}
-
-// loseRebootRequest starts a reboot of h1. A wrapper there holds the first request until cut is called, which ends the connection.
-// For later requests it runs the shell command again, in which $0 is the wrapper.
-func (w *world) loseRebootRequest(t *testing.T, again string) (_ *fixture.Cmd, cut func()) {
-	t.Helper()
-	inv, h := w.leading(t), w.Servers[0]
-	wrapper := "/usr/local/sbin/reboot"
-	if w.flavour == testbed.Systemd {
-		wrapper = "/usr/local/sbin/systemctl"
-	}
-	undo(t, w.Servers[:1], "rm -f /run/requested "+wrapper)
-	execIn(t, h, `printf '%s\n' "$2" >$1; chmod +x $1`, wrapper, `#!/bin/sh
-case "$0 $*" in *reboot*) ;; *) exec /bin/systemctl "$@";; esac
-if [ -e /run/requested ]; then `+again+`; fi
-touch /run/requested; until rm /run/go-on 2>/dev/null; do sleep 0.2; done
-exec pkill -KILL -f '^sshd: roo[t]'`)
-	cmd := w.Command(t, fixture.Line("restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")).Start(t)
-	cmd.Until(t, "the request", func() bool { return strings.Contains(execIn(t, h, "ls /run"), "requested") })
-	return cmd, func() { execIn(t, h, "touch /run/go-on") }
-}
-
-const realReboot = `rm "$0"; exec "${0##*/}" "$@"`
-
-func lostRebootRequest(t *testing.T, w *world) {
-	cmd, cut := w.loseRebootRequest(t, realReboot)
-	cut()
-	ends(t, cmd, 0)
-	w.wantTally(t, "1/0 0/0 0/0")
-}
-
-func lostAndRefusedReboot(t *testing.T, w *world) {
-	cmd, cut := w.loseRebootRequest(t, "echo not today >&2; exit 1")
-	cut()
-	says(t, ends(t, cmd, 1), "not today", "started there again")
-	w.wantTally(t, "0/0 0/0 0/0")
-}
-
-func lostRebootDuringOutage(t *testing.T, w *world) {
-	cmd, cut := w.loseRebootRequest(t, realReboot)
-	must(t, w.Servers[1].Kill(t.Context()))
-	cmd.Until(t, "the outage", func() bool { return strings.Contains(cmd.Text(), "have lost their quorum") })
-	cut()
-	says(t, ends(t, cmd, 1), "started there again")
-	must(t, w.Servers[1].Boot(t.Context()))
-	w.wantTally(t, "0/0 1/0 0/0")
-	w.bare(t) // h2 still has the lock
 }
 
 // A rule that was never loaded closes the quorum port. That shows only when the last server that can lead is to stop.

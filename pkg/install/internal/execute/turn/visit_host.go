@@ -33,7 +33,7 @@ func (v *visit) runCommand(ctx context.Context) error {
 	}
 	if v.state.PID == 0 {
 		if err := v.startCommand(ctx); err != nil {
-			return fail(err, "")
+			return fail(driver.LastWords(err), "")
 		}
 	}
 	v.busy = true
@@ -59,11 +59,11 @@ func (v *visit) runCommand(ctx context.Context) error {
 	return nil
 }
 
-// startCommand starts the operator's command. A quick reboot may end the connection before the host confirms the start.
-// The state of the host then tells whether the command has begun.
+// startCommand starts the operator's command. A quick reboot may end the connection or the session before the host confirms
+// the start. The state of the host then tells whether the command has begun.
 func (v *visit) startCommand(ctx context.Context) error {
 	err := v.host.Start(context.WithoutCancel(ctx), v.Job.Run)
-	if v.busy = errors.Is(err, transport.ErrConnectionLost); !v.busy {
+	if v.busy = errors.Is(err, transport.ErrConnectionLost) || signaled(err); !v.busy {
 		return err
 	}
 	if err := v.reconnect(ctx, func() bool { return true }); err != nil {
@@ -189,13 +189,17 @@ func (v *visit) requestReboot(ctx context.Context) (lost bool, refusal error) {
 		return false, nil
 	}
 	err := v.host.Reboot(context.WithoutCancel(ctx))
-	if exit, ok := errors.AsType[*transport.ExitError](err); ok && exit.Code > 0 && exit.Code < 128 { // the shutdown may end it with a signal
-		if st, unread := v.host.State(ctx); unread == nil && !st.GoesDown && st.Boot == v.state.Boot {
-			v.busy = false
-			return false, &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: driver.LastWords(err), Do: "try it on that host; with systemd, systemd-inhibit --list shows what may prevent it"}
-		}
+	if exit, ok := errors.AsType[*transport.ExitError](err); ok && !signaled(exit) && v.staysUp(ctx) {
+		v.busy = false
+		return false, &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: driver.LastWords(err), Do: "try it on that host; with systemd, systemd-inhibit --list shows what may prevent it"}
 	}
 	return errors.Is(err, transport.ErrConnectionLost), nil
+}
+
+// signaled reports whether a signal has ended a command, as happens during a shutdown.
+func signaled(err error) bool {
+	exit, ok := errors.AsType[*transport.ExitError](err)
+	return ok && (exit.Code < 0 || exit.Code >= 128)
 }
 
 // awaitReturn is [visit.reconnect] with the advice for a host that does not come back.
@@ -211,39 +215,40 @@ func (v *visit) awaitReturn(ctx context.Context, wanted func() bool) error {
 	return &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: err, Do: do}
 }
 
-// reconnect connects to the machine until its state is as wanted, and takes its locks again. Other machines may have been reached
-// through it. A host that shuts down may still accept a connection, and close it before the locks are taken.
-func (v *visit) reconnect(ctx context.Context, wanted func() bool) (err error) {
-	for range 3 {
-		if err = v.reconnectOnce(ctx, wanted); !errors.Is(err, transport.ErrConnectionLost) {
-			break
-		}
-	}
-	return err
-}
-
-func (v *visit) reconnectOnce(ctx context.Context, wanted func() bool) error {
-	for _, m := range v.On {
-		v.Locks.Held.Suspend(m.Name)
-	}
+// reconnect connects to the machine until its state is as wanted, and takes its locks again. A host that shuts down may still
+// accept a connection, and then fail any later step. So a failure is final only if the host stays up.
+func (v *visit) reconnect(ctx context.Context, wanted func() bool) error {
 	var why error
-	hopeless := func() bool {
-		return errors.Is(why, transport.ErrHostKeyChanged) || errors.Is(why, transport.ErrHostKeyRevoked)
-	}
-	_ = spec.Until(ctx, v.Job.RebootTimeout, redialEvery, func() bool { // why has the result
+	expired := spec.Until(ctx, v.Job.RebootTimeout, redialEvery, func() bool {
+		for _, m := range v.On {
+			v.Locks.Held.Suspend(m.Name)
+		}
 		if why = v.redial(ctx, v.On[0]); why == nil {
 			why = v.readState(ctx, wanted)
 		}
-		return why == nil || hopeless()
+		if why != nil {
+			return errors.Is(why, transport.ErrHostKeyChanged) || errors.Is(why, transport.ErrHostKeyRevoked)
+		}
+		why = v.resume(ctx)
+		return why == nil || v.staysUp(ctx)
 	})
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case hopeless():
-		return why
-	case why != nil:
+	case expired != nil:
 		return fmt.Errorf("it has not returned within %s: %s", humanize.Duration(v.Job.RebootTimeout), problem.Without(v.On[0].Name, why))
 	}
+	return why
+}
+
+// staysUp reports whether the host answers, has not rebooted since its state was read, and is not shutting down.
+func (v *visit) staysUp(ctx context.Context) bool {
+	now, err := v.host.State(ctx)
+	return err == nil && !now.GoesDown && now.Boot == v.state.Boot
+}
+
+// resume replaces the lost connections to other machines, which may have led through this one, and takes its locks again.
+func (v *visit) resume(ctx context.Context) error {
 	for _, m := range v.Hosts.Reached() {
 		if _, err := v.Hosts.MaintenanceOf(m).State(ctx); err != nil {
 			if err := v.redial(ctx, m); err != nil && slices.Contains(v.Hosts.Machines, m) {

@@ -78,19 +78,21 @@ func (s State) Rebooted() bool { return s.Note.Boot != "" && s.Boot != s.Note.Bo
 // Worked reports whether only the start of the servers is left.
 func (s State) Worked(j Job) bool { return s.Ran(j) && (!j.Reboot || s.Rebooted()) && !s.GoesDown }
 
-// StateScript prints a [State] for the directory $1. It looks for the process first: a command that ends meanwhile has a status.
-// A scheduled shutdown counts in its last five minutes, and from the start if it is newer than the command.
+// StateScript prints a [State] for the directory $1. It reads the process, then the status, then the shutdown. So a command that
+// ends meanwhile has a status, and a reboot that it has requested is seen. A scheduled shutdown counts in its last five minutes,
+// and from the start if it is newer than the command. While an inhibitor delays a shutdown, only systemd-logind knows of it.
 const StateScript = `read -r boot </proc/sys/kernel/random/boot_id; echo "boot=$boot"
+[ -s "$1/pid" ] && read -r pid since <"$1/pid" && [ "$since" = "$boot" ] && kill -0 "$pid" 2>/dev/null && echo "pid=$pid"
+[ -s "$1/status" ] && echo "status=$(cat -- "$1/status")"
+[ -s "$1/note.json" ] && echo "note=$(cat -- "$1/note.json")"
 if [ -d /run/systemd/system ]; then
-  [ "$(systemctl is-system-running)" = stopping ] || { due=/run/systemd/shutdown/scheduled; [ -e $due ] &&
-    { [ -e /run/nologin ] || { [ -e "$1/command" ] && [ ! "$1/command" -nt $due ]; }; }; }
+  due=/run/systemd/shutdown/scheduled logind=org.freedesktop.login1
+  { [ -e $due ] && { [ -e /run/nologin ] || { [ -e "$1/command" ] && [ ! "$1/command" -nt $due ]; }; }; } ||
+    [ "$(busctl --timeout=5 --auto-start=no call $logind /org/freedesktop/login1 org.freedesktop.DBus.Properties Get ss $logind.Manager PreparingForShutdown)" = "v b true" ] ||
+    [ "$(systemctl is-system-running)" = stopping ]
 else
   runlevel | grep -q '[06]$'
-fi 2>/dev/null && echo down=1
-cd -- "$1" 2>/dev/null || exit 0
-[ -s pid ] && read -r pid since <pid && [ "$since" = "$boot" ] && kill -0 "$pid" 2>/dev/null && echo "pid=$pid"
-[ -s status ] && echo "status=$(cat status)"
-[ -s note.json ] && echo "note=$(cat note.json)"; :`
+fi 2>/dev/null && echo down=1; :`
 
 // StateCommand returns the command whose output [Parse] reads.
 func StateCommand(dir string) []string {
@@ -181,7 +183,7 @@ func (h Host) Start(ctx context.Context, command string) error {
 		return err
 	}
 	_, err = h.Conn.Run(ctx, transport.Command{Argv: logout.Outlasting(transport.Script("start the command", StartScript, h.Dir)), Stdin: strings.NewReader(command + "\n"), Login: true})
-	return driver.LastWords(err)
+	return err
 }
 
 // EndCommandScript asks the process group $1 to end, and kills what is left of it after ten seconds. The kill of busybox does not know "--".
