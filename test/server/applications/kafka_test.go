@@ -36,9 +36,8 @@ type kafka struct {
 func newKafka(t *testing.T, s *site, jars []string) *kafka {
 	t.Helper()
 	k := &kafka{java: s.compile(t, "testdata/KafkaDriver.java", classPath(t, jars)), zookeeper: s.settings(t, "Kafka", 0)}
-	if s.steady {
-		k.zookeeper += "zookeeper.connection.timeout.ms=120000\n"
-	}
+	// On a busy machine, a broker can spend the default of 18 seconds on loading classes. The session timeout stays the default.
+	k.zookeeper += "zookeeper.connection.timeout.ms=120000\n"
 	return k
 }
 
