@@ -86,7 +86,8 @@ type members struct {
 func (m members) text(f *fixture.Fixture) string {
 	var b strings.Builder
 	b.WriteString("name: operations\nssh: {user: root}\nconfig:\n")
-	config := append([]string{"tickTime: 200", "initLimit: 50", "syncLimit: 25", "maxSessionTimeout: 40000"}, m.config...)
+	// A hand-over that takes longer than a tick ends in an election, so the tick must outlast the stalls of a busy machine.
+	config := append([]string{"tickTime: 1000", "initLimit: 10", "syncLimit: 5", "maxSessionTimeout: 40000"}, m.config...)
 	if m.steady {
 		config = append(config, "fastFailover: false")
 	}
