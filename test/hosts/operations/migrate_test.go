@@ -69,7 +69,8 @@ func (s *scene) adopt(t *testing.T, r *rand.Rand) {
 	}
 	layout := layouts[r.IntN(len(layouts))]
 	t.Logf("the layout is %s", layout)
-	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true})
+	timing := []string{"tickTime=1000", "initLimit=20", "syncLimit=5"} // members.text has the reason
+	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true, Config: timing})
 	s.Fixture, s.site = b.Fixture, b.Site
 	s.Write(t, inventory, s.OK(t, "adopt", s.Servers[0].Addr.String()).Stdout+"\nssh: {user: root}\n")
 }
