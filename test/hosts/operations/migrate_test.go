@@ -6,6 +6,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 	"testing"
 	"time"
@@ -221,6 +222,26 @@ func (s *scene) startApache(t *testing.T, command string, h *testbed.Host) bool 
 		return nil
 	})
 	return serves
+}
+
+// leadersAfter returns the number of later epochs in which the writer had a write acknowledged. If a fault takes a server of
+// Apache ZooKeeper out of an election, the others can use up an epoch without establishing a leader.
+func (s *scene) leadersAfter(t *testing.T, epoch int64) (leaders int64) {
+	t.Helper()
+	session, writes := s.Session(t, s.Servers...), s.writer.Acked()
+	epochOf := func(i int) int64 {
+		stat, err := session.Stat(t.Context(), writes[i].Path)
+		harness.Must(t, err)
+		return stat.Czxid >> 32
+	}
+	for {
+		i := sort.Search(len(writes), func(i int) bool { return epochOf(i) > epoch })
+		if i == len(writes) {
+			return leaders
+		}
+		epoch = epochOf(i)
+		leaders++
+	}
 }
 
 // judgeEngines checks that each host runs one server, of the engine that the operation ends with. The inventory must agree, or

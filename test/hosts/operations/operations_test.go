@@ -336,6 +336,10 @@ func (s *scene) judge(t *testing.T, before int64, f fault) {
 	s.writer.Halt()
 	s.has(t, lists.Map(now.Servers, s.HostOf))
 	elections, most := now.Epoch()-before, s.elects+f.elections
+	if s.engine != "" && f.elections > 0 {
+		t.Logf("the epoch went from %d to %d", before, now.Epoch())
+		elections = s.leadersAfter(t, before)
+	}
 	if elections > most {
 		t.Errorf("%d elections, but the operation needs %d and the fault %d", elections, s.elects, f.elections)
 	}
