@@ -71,7 +71,7 @@ hosts: [{name: guest, address: `+guestAddr+`}]`)
 	s.f.Expect(t, 1, "zkctl install"+confirmed, "fapolicyd must trust it")
 	s.typeAdvice(warning, advice)
 	s.await(t, "fapolicyd's update", func() bool {
-		return strings.Contains(s.sh("timeout 3 fapolicyd-cli --dump-db | grep plain || :"), "zkctl")
+		return strings.Contains(s.sh("timeout 10 fapolicyd-cli --dump-db | grep plain || :"), "zkctl")
 	})
 	s.typeAdvice(s.zkctl("install"+confirmed), `firewall-cmd .*--reload`)
 	s.create("/own")

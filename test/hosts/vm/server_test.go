@@ -29,8 +29,10 @@ umount /proc /dev
 exec switch_root /disk /sbin/init`
 
 // slowTimeout gives the commands that zkctl runs under timeout ten times as long. An emulated guest can take seconds to start bash.
+// A dump of fapolicyd keeps its limit: it is either quick, or loops until the limit ends it.
 const slowTimeout = `install /dev/stdin /usr/local/bin/timeout <<'END'
 #!/bin/sh
+[ "$2" != fapolicyd-cli ] || exec /usr/bin/timeout "$@"
 case $1 in *[!0-9]*) ;; *) limit=${1}0; shift ;; esac
 exec /usr/bin/timeout $limit "$@"
 END`
@@ -41,7 +43,7 @@ func bootServer(t *testing.T, o testbed.Options) *server {
 	s.f.Limit = 2 * patience
 	testutil.AppendFile(t, s.f.KnownHosts(), guestAddr+" "+string(testutil.ReadFile(t, image(t)+"/host_key.pub")))
 	s.guest = newGuest(t, s.f.Controller(), bootDebian, "security=selinux audit=1 audit_backlog_limit=8192 systemd.default_timeout_start_sec=600",
-		map[string]string{"key": string(testutil.ReadFile(t, s.f.KeyFile()+".pub"))}, "-m", "2048", "-drive", "if=virtio,format=raw,snapshot=on,file="+root)
+		map[string]string{"key": string(testutil.ReadFile(t, s.f.KeyFile()+".pub"))}, "-smp", "2", "-m", "2048", "-drive", "if=virtio,format=raw,snapshot=on,file="+root)
 	t.Cleanup(func() {
 		if s.login == nil {
 			return
