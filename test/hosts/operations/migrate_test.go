@@ -224,7 +224,7 @@ func (s *scene) startApache(t *testing.T, command string, h *testbed.Host) bool 
 	return serves
 }
 
-// leadersAfter returns the number of later epochs in which the writer had a write acknowledged. If a fault takes a server of
+// leadersAfter returns the number of later epochs in which the writer had a write acknowledged. If a full disk takes a server of
 // Apache ZooKeeper out of an election, the others can use up an epoch without establishing a leader.
 func (s *scene) leadersAfter(t *testing.T, epoch int64) (leaders int64) {
 	t.Helper()

@@ -336,7 +336,7 @@ func (s *scene) judge(t *testing.T, before int64, f fault) {
 	s.writer.Halt()
 	s.has(t, lists.Map(now.Servers, s.HostOf))
 	elections, most := now.Epoch()-before, s.elects+f.elections
-	if s.engine != "" && f.elections > 0 {
+	if s.engine != "" && f.name == diskFull {
 		t.Logf("the epoch went from %d to %d", before, now.Epoch())
 		elections = s.leadersAfter(t, before)
 	}
