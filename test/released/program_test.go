@@ -3,6 +3,7 @@ package released
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
+	"github.com/zkctl/zkctl/test/freeport"
 )
 
 // zkctl runs the program under test and returns its output.
@@ -50,10 +52,12 @@ func settings(t *testing.T, dir string) []byte {
 }
 
 // local is an ensemble on this machine that is planned but never installed.
+// It gets free ports, because the demo may be running on the default ones.
 const local = `name: local
 connection: local
-paths: {baseDir: 'DIR/{name}', binary: DIR/bin/zkctl}
-config: {clientPortAddress: 127.0.0.1}
+paths: {baseDir: '%s/{name}', binary: '%[1]s/bin/zkctl'}
+ports: {client: %d, quorum: %d, election: %d}
+config: {clientPortAddress: 127.0.0.1, admin.serverPort: %d}
 hosts:
   - {name: zk1, address: 127.0.0.1}
 `
@@ -65,7 +69,8 @@ func runLog(t *testing.T) []byte {
 	t.Helper()
 	dir := t.TempDir()
 	t.Setenv("XDG_STATE_HOME", dir)
-	save(t, filepath.Join(dir, "hosts.yaml"), []byte(strings.ReplaceAll(local, "DIR", dir)))
+	ports := freeport.Many(t, 4)
+	save(t, filepath.Join(dir, "hosts.yaml"), fmt.Appendf(nil, local, dir, ports[0], ports[1], ports[2], ports[3]))
 	out, _ := cli.Output(t, "plan", "-i", filepath.Join(dir, "hosts.yaml"))
 	logs, err := filepath.Glob(filepath.Join(dir, "zkctl", "log", "*-plan.log"))
 	if err != nil || len(logs) != 1 {
