@@ -117,6 +117,20 @@ func TestFailedLoginsAreNoWave(t *testing.T) {
 	}
 }
 
+func TestWaveFromBeforeRestartMayBeFailedLogins(t *testing.T) {
+	for uptime, want := range map[time.Duration]bool{time.Minute: true, 20 * time.Minute: true, 30 * time.Minute: false} {
+		f := healthy()
+		for i := range f.Servers {
+			f.Servers[i].Status.Uptime = time.Hour
+		}
+		f.Servers[0].Status.Uptime = uptime
+		f.Servers[1].Status.Events = []events.Event{{Kind: events.Sessions, Time: now.Add(-20 * time.Minute), Count: 50, Of: 60}}
+		if found := Diagnose(f); len(found) != 1 || strings.Contains(found[0].Advice, "failed logins") != want {
+			t.Errorf("uptime %v: %+v", uptime, found)
+		}
+	}
+}
+
 func TestManyClientsShareAFinding(t *testing.T) {
 	var r apps.Report
 	for _, address := range strings.Fields("10.0.0.1 10.0.0.2 10.0.0.3 10.0.0.4 10.0.0.5 10.0.0.6") {

@@ -3,6 +3,7 @@ package doctor
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -63,6 +64,10 @@ func expiredSessions(f Facts) []Finding {
 		Code: SessionsExpired, Since: worst.Time, Commands: f.events(on),
 		What:   fmt.Sprintf("%d of about %d sessions expired within a minute", worst.Count, worst.Of),
 		Advice: "unless somebody stopped these clients, the servers or the network did not answer them in time. If the events show a slow disk or an election before that, repair the disk or the network. Else raise the clients' session timeout",
+	}
+	// The event outlasts a restart, but what explainsWave needs does not. An event counts the minute before it.
+	if slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Status.Uptime < f.At.Sub(worst.Time)+time.Minute }) {
+		found.Advice = "look for failed logins in the servers' logs: their sessions expire, and a restarted server no longer reports them. Otherwise, " + found.Advice
 	}
 	if waves > 1 {
 		found.What += fmt.Sprintf(". This happened %d times during the last hour", waves)
