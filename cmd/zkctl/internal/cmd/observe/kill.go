@@ -54,7 +54,7 @@ func (o *sessionsOptions) checkKill() error {
 }
 
 func errKillFlags() error {
-	return cmdutil.Usagef("--kill needs --admin-port and --auth-file, or an inventory with a login; run it on the host of the leader if its AdminServer answers only there")
+	return cmdutil.Usagef("--kill needs --admin-port and --auth-file (an inventory with a login replaces only --auth-file); run it on the host of the leader if its AdminServer answers only there")
 }
 
 // match returns the function that tests sessions for --kill.
