@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -58,6 +59,7 @@ func TestSSHAlone(t *testing.T) {
 	}
 	w = w.with(t, "hosts.yaml", named)
 	writePasswords(t, filepath.Join(w.Dir, "hosts.yaml"), "1", "admin", "template")
+	w.SASL = &client.SASL{User: "admin", Password: passwordOf("admin", "1")}
 	must(t, os.Mkdir(filepath.Join(w.Dir, "backups"), 0o700))
 	w.OK(t, "install", "--yes")
 	w.types(t, dailyCommands()...)

@@ -36,7 +36,7 @@ var emulate = flag.Bool("vm.emulate", false, "do not try KVM; nested in another 
 
 var eventually = testutil.Waiter{Limit: patience, Pause: 200 * time.Millisecond}
 
-// A guest is a virtual machine .
+// A guest is a virtual machine.
 type guest struct {
 	ctl  *testbed.Controller
 	args []string // of qemu
