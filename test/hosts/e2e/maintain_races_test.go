@@ -104,6 +104,24 @@ func lostRebootRequest(t *testing.T, w *world) {
 	w.wantTally(t, "1/0 0/0 0/0")
 }
 
+// The request seems lost, and the host answers once more. Then it reboots in silence, and is back before zkctl notices.
+func lateReboot(t *testing.T, w *world) {
+	if w.flavour != testbed.Systemd {
+		t.Skip("its init has no runlevel")
+	}
+	inv, h := w.leading(t), w.Servers[0]
+	w.wrap(t, "systemctl", `case "$*" in *reboot*) touch /run/reads; exec pkill -KILL -f '^sshd: roo[t]';; esac
+[ "$1" = is-system-running ] && [ -e /run/reads ] && echo >>/run/reads && [ $(wc -l </run/reads) = 2 ] || exec /bin/systemctl "$@"
+rm "$0"; touch /run/second-read; exec sleep 1000`)
+	cmd := w.Command(t, fixture.Line("restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")).Start(t)
+	cmd.Until(t, "the second read", func() bool { return strings.Contains(execIn(t, h, "ls /run"), "second-read") })
+	must(t, h.Unplug(t.Context()))
+	must(t, h.Reboot(t.Context()))
+	must(t, h.Plug(t.Context()))
+	ends(t, cmd, 0)
+	w.wantTally(t, "1/0 0/0 0/0")
+}
+
 func lostAndRefusedReboot(t *testing.T, w *world) {
 	cmd, cut := w.loseRebootRequest(t, "echo not today >&2; exit 1")
 	cut()

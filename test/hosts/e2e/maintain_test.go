@@ -27,6 +27,7 @@ func TestMaintenance(t *testing.T) {
 	t.Parallel()
 	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
 		t.Run(string(flavour), func(t *testing.T) {
+			t.Parallel()
 			play(t, flavour, []scene{
 				{name: "patch and reboot", run: patchAndReboot},
 				{name: "failed command", run: failedCommand},
@@ -40,6 +41,7 @@ func TestMaintenance(t *testing.T) {
 				{name: "delayed reboot", run: delayedReboot},
 				{name: "lost reboot request and an inhibitor", run: lostAndInhibitedReboot},
 				{name: "lost reboot request", run: lostRebootRequest},
+				{name: "late reboot", run: lateReboot},
 				{name: "lost reboot request and a refusal", run: lostAndRefusedReboot},
 				{name: "lost reboot request and an outage", run: lostRebootDuringOutage},
 				{name: "firewall after the reboot", run: firewallAfterReboot},

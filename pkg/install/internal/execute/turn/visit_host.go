@@ -175,7 +175,7 @@ func (v *visit) reboot(ctx context.Context) error {
 		if err != nil || v.state.Boot != before {
 			return err
 		}
-		// If the first request takes effect late, this connection ends. So the host cannot reboot twice.
+		// The first request may still take effect. Each request names the boot id, so the host cannot reboot twice.
 		if err := cmp.Or(v.awaitInhibitors(ctx), v.Outage()); err != nil && !errors.Is(err, transport.ErrConnectionLost) {
 			return err
 		}
@@ -188,7 +188,7 @@ func (v *visit) requestReboot(ctx context.Context) (lost bool, refusal error) {
 	if v.busy = true; v.state.GoesDown {
 		return false, nil
 	}
-	err := v.host.Reboot(context.WithoutCancel(ctx))
+	err := v.host.Reboot(context.WithoutCancel(ctx), v.state.Boot)
 	if exit, ok := errors.AsType[*transport.ExitError](err); ok && !signaled(exit) && v.staysUp(ctx) {
 		v.busy = false
 		return false, &problem.Problem{Op: "reboot", On: v.On[0].Name, Err: driver.LastWords(err), Do: "try it on that host; with systemd, systemd-inhibit --list shows what may prevent it"}
@@ -251,6 +251,9 @@ func (v *visit) staysUp(ctx context.Context) bool {
 func (v *visit) resume(ctx context.Context) error {
 	for _, m := range v.Hosts.Reached() {
 		if _, err := v.Hosts.MaintenanceOf(m).State(ctx); err != nil {
+			if m == v.On[0] { // it may have rebooted, so the caller must read its state again
+				return err
+			}
 			if err := v.redial(ctx, m); err != nil && slices.Contains(v.Hosts.Machines, m) {
 				return err
 			}

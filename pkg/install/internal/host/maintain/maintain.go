@@ -229,11 +229,12 @@ func (h Host) Output(ctx context.Context, offset int) ([]byte, error) {
 	return h.read(ctx, transport.Script("read the output of the command", OutputScript, h.OutputFile(), strconv.Itoa(offset+1)))
 }
 
-// RebootScript begins an orderly reboot.
-const RebootScript = `if [ -d /run/systemd/system ]; then exec systemctl --no-block reboot; fi; exec reboot`
+// RebootScript begins an orderly reboot, if the host still has the boot id $1.
+const RebootScript = `read -r boot </proc/sys/kernel/random/boot_id; [ "$boot" = "$1" ] || exit 0
+if [ -d /run/systemd/system ]; then exec systemctl --no-block reboot; fi; exec reboot`
 
-// Reboot asks the host to reboot. The connection may end before it has answered.
-func (h Host) Reboot(ctx context.Context) error {
-	_, err := h.Conn.Run(ctx, transport.Command{Argv: transport.Script("reboot", RebootScript), Patience: patience})
+// Reboot asks the host to reboot, unless it has done so since it had a boot id. The connection may end before it has answered.
+func (h Host) Reboot(ctx context.Context, boot string) error {
+	_, err := h.Conn.Run(ctx, transport.Command{Argv: transport.Script("reboot", RebootScript, boot), Patience: patience})
 	return err
 }
