@@ -2,6 +2,7 @@ package maintain
 
 import (
 	"encoding/json"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -50,6 +51,22 @@ func TestReleasedNote(t *testing.T) {
 		read, err := json.Marshal(s.For(Job{Run: "true"}, s.Note.Time).Note)
 		testutil.Must(t, err)
 		testutil.Contains(t, string(read), strings.Trim(string(testutil.ReadFile(t, file)), "{}\n"))
+	}
+}
+
+// TestRebootScript has only two programs in PATH. They stand in for systemctl and reboot.
+func TestRebootScript(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{"systemctl", "reboot"} {
+		testutil.Must(t, os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\necho asked\n"), 0o700))
+	}
+	current := strings.TrimSpace(string(testutil.ReadFile(t, "/proc/sys/kernel/random/boot_id")))
+	for boot, want := range map[string]string{current: "asked", "an earlier boot": ""} {
+		cmd := exec.Command("bash", "-c", RebootScript, "sh", boot) // BusyBox's sh can prefer its own reboot to PATH
+		cmd.Env = []string{"PATH=" + dir}
+		if got := strings.TrimSpace(testutil.Run(t, cmd)); got != want {
+			t.Errorf("boot id %q: got %q, want %q", boot, got, want)
+		}
 	}
 }
 
