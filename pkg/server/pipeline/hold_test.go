@@ -326,6 +326,15 @@ func TestHoldDeadline(t *testing.T) {
 		busy(c, f.inContact)
 		closesAfter(f, c, 2*time.Second)
 	})
+	t.Run("the last quorum precedes the start of this server", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			f := leader(t, func(cfg *Config) { cfg.HoldTime = 2 * time.Second })
+			c := f.connect()
+			f.p.Contact(quorum.Contact{Quorum: time.Now().Add(-6 * time.Second)})
+			f.p.Contact(quorum.Contact{Quorum: time.Now().Add(-time.Minute)})
+			closesAfter(f, c, limit-6*time.Second)
+		})
+	})
 	keeping(t, "a client that may have given up", nil, func(_ *testing.T, f *fixture, c *client) {
 		time.Sleep(6 * time.Second)
 		f.inContact()

@@ -16,15 +16,16 @@ import (
 //
 // All times are on the pipeline's clock.
 
-// contact has the latest times that were passed to [Pipeline.Contact]; 0 before that.
+// contact has the latest times that were passed to [Pipeline.Contact]; 0 before that. The time of
+// the quorum can be negative: the leader may have last counted it before this server started.
 type contact struct{ touched, quorum atomic.Int64 }
 
 // Contact notes what the consensus has proven. Without it, no connection is held. It is called
 // from the goroutine that calls Term.
 func (p *Pipeline) Contact(c quorum.Contact) {
 	raise := func(known *atomic.Int64, t time.Time) {
-		if start := *p.start.Load(); t.After(start) {
-			known.Store(max(known.Load(), int64(t.Sub(start))))
+		if at, was := int64(t.Sub(*p.start.Load())), known.Load(); !t.IsZero() && (was == 0 || at > was) {
+			known.Store(at)
 		}
 	}
 	raise(&p.contact.touched, c.Touched)

@@ -109,6 +109,23 @@ func TestLoginsAreSwitchedOn(t *testing.T) {
 	}
 }
 
+// A rolling restart ends like this. The leader has not pinged the others since the follower started.
+func TestLeaderChangeRightAfterRestart(t *testing.T) {
+	t.Parallel()
+	e := start(t, 5, map[string]string{"tickTime": "4000", "fastFailover": "false", "clientHoldTime": "10000"})
+	e.WaitAll()
+	follower := e.Follower()
+	u := connect(t, e.Addr(follower), client.Config{})
+	testutil.Must(t, e.RestartInPlace(follower))
+	e.WaitServing(follower)
+	if !u.kept(t) {
+		t.Fatal("the restart has closed the connection")
+	}
+	if e.MoveLeader(follower); !u.kept(t) {
+		t.Error("the leader change has closed the connection")
+	}
+}
+
 // withTLS adds TLS to the port for clients, and returns the configuration of a client.
 func withTLS(t *testing.T, config map[string]string) *tls.Config {
 	t.Helper()
