@@ -213,6 +213,9 @@ func (s *scene) write(t *testing.T, m members) {
 	s.Write(t, inventory, m.text(s.Fixture))
 }
 
+// onlyRestarts matches the plan for a server that has its new files already.
+var onlyRestarts = regexp.MustCompile(`(?m)^h\d+\n  restart server`)
+
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
@@ -236,6 +239,9 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 		result := s.Sh(t, line(command))
 		if result.Code == 1 && f.name == diskFull && s.engine != "" && s.revive(t, result.All()) {
 			result = s.Sh(t, line(command))
+		}
+		if s.secures && onlyRestarts.MatchString(result.All()) {
+			s.elects++ // the logins of that process are unknown, so they advance only after a round of restarts
 		}
 		if result.Code == 3 { // done, but a server has not joined again yet
 			if f.name == diskFull { // or it has stopped, and the command does not concern it
@@ -313,8 +319,14 @@ func (s *scene) hit(t *testing.T, run *fixture.Cmd, f fault, victim *testbed.Hos
 	if f.name == operatorDies {
 		_ = run.Process.Kill() // ssh would wait for the dead host
 	}
-	return run.Wait(t).Code
+	result := run.Wait(t)
+	if claim := stopsUnreached.FindString(result.All()); claim != "" {
+		t.Errorf("the run claims to stop a server that it cannot reach: %s", claim)
+	}
+	return result.Code
 }
+
+var stopsUnreached = regexp.MustCompile(`is stopped and started.*connection lost`)
 
 // start starts a command that a fault will hit. Each of its changes has a line in the output.
 func (s *scene) start(t *testing.T, command string) *fixture.Cmd {

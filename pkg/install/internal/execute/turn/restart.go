@@ -24,6 +24,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -329,7 +330,11 @@ func (r run) inPlace(c plan.Launch) func(context.Context) (bool, error) {
 	}
 	return func(ctx context.Context) (bool, error) {
 		if err := c.Machine.Zkctl(c.Server).RestartInPlace(ctx); err != nil {
-			r.Events.Note(spec.PhaseStart, c.Server.Name, "it is stopped and started, and its clients must reconnect: "+err.Error())
+			note := "it is stopped and started, and its clients must reconnect: "
+			if errors.Is(err, transport.ErrConnectionLost) {
+				note = "the result of its restart is unknown; trying to stop and start it: "
+			}
+			r.Events.Note(spec.PhaseStart, c.Server.Name, note+err.Error())
 			return false, nil
 		}
 		return true, action.Record(c.Server, c.Rec)(ctx, c.Machine)
