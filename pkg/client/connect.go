@@ -217,7 +217,11 @@ func (e *sessionError) Unwrap() error { return e.err }
 
 // attempt connects to a server and opens or continues the session.
 func (c *Client) attempt(server string, sasl *SASL) (k *conn, err error) {
-	limit := max(c.timeout/time.Duration(len(c.cfg.Servers)), minDial)
+	attempts := len(c.cfg.Servers)
+	if c.id != 0 { // a standalone Apache server never answers a connection that it has accepted while it started
+		attempts = max(attempts, 2)
+	}
+	limit := max(c.timeout/time.Duration(attempts), minDial)
 	ctx, cancel := context.WithTimeout(c.ctx, limit)
 	defer cancel()
 	nc, err := c.dial(ctx, server)
