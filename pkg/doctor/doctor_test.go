@@ -217,6 +217,7 @@ func TestFindings(t *testing.T) {
 			f.Servers[0].Status.Outstanding, f.Servers[0].Before = 900, &fourletter.Status{Outstanding: 700}
 		}, RequestsWait, "zk1", "900 requests", "zkctl 4lw -i hosts.yaml cons"},
 		"connections":      {func(f *Facts) { f.Servers[0].Clients["10.0.0.9"] = 55 }, NearConnLimit, "zk1", "10.0.0.9 has 55 connections, and may have 60", "zkctl 4lw -i hosts.yaml cons"},
+		"low file limit":   {lowFileLimit, NearFileLimit, "zk1", "may have 64", "zkctl 4lw -i hosts.yaml cons"},
 		"open files":       {func(f *Facts) { f.Servers[0].Metrics["open_file_descriptor_count"] = 65000 }, NearFileLimit, "zk1", "65000", "zkctl 4lw -i hosts.yaml cons"},
 		"large write":      {func(f *Facts) { f.Servers[0].Metrics["max_proposal_size"] = 1000000 }, LargeData, "zk1", "a write had 977KiB", "ssh zk1 sudo /usr/local/bin/zkctl txnlog stats /var/lib/zkctl/zkdata"},
 		"too large answer": {func(f *Facts) { f.Servers[0].Metrics["max_client_response_size"] = 70 << 20 }, LargeData, "zk1", "an answer had 70MiB", "ssh zk1 sudo /usr/local/bin/zkctl snapshot stats /var/lib/zkctl/zkdata"},
@@ -500,4 +501,9 @@ func TestFullDiskWarnsOfLostWrites(t *testing.T) {
 			}
 		}
 	}
+}
+
+// lowFileLimit makes zk1 refuse new clients, though it uses less than 80% of its limit.
+func lowFileLimit(f *Facts) {
+	f.Servers[0].Metrics["open_file_descriptor_count"], f.Servers[0].Metrics["max_file_descriptor_count"] = 50, 64
 }

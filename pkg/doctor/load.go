@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
@@ -73,10 +74,10 @@ func connections(f Facts, s Server) (out []Finding) {
 	return out
 }
 
-// openFiles: the server has nearly as many files and connections open as it may have.
+// openFiles: the server has nearly as many files and connections open as it may have. With a low limit, it refuses clients before nearLimit.
 func openFiles(f Facts, s Server) []Finding {
 	used, limit := int64(s.Metrics["open_file_descriptor_count"]), int64(s.Metrics["max_file_descriptor_count"])
-	if limit <= 0 || used*100 < limit*nearLimit {
+	if limit <= 0 || used*100 < limit*nearLimit && limit-used > int64(openfiles.Reserve(int(limit))) {
 		return nil
 	}
 	return []Finding{{

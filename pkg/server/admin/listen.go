@@ -12,8 +12,8 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/internal/exposure"
-	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/portuse"
 )

@@ -24,11 +24,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/internal/tuning"
 	"github.com/zkctl/zkctl/internal/wire/apps"
 	"github.com/zkctl/zkctl/pkg/server/internal/drops"
 	"github.com/zkctl/zkctl/pkg/server/internal/exposure"
-	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/jute"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
 	"github.com/zkctl/zkctl/pkg/server/portuse"

@@ -7,7 +7,7 @@ import (
 	"net"
 
 	"github.com/zkctl/zkctl/internal/inplace"
-	"github.com/zkctl/zkctl/pkg/server/internal/openfiles"
+	"github.com/zkctl/zkctl/internal/openfiles"
 )
 
 // Resume takes over the connections from before a restart that belong to this port. Call it before Serve, and after

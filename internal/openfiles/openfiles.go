@@ -32,9 +32,12 @@ func places() (regular, spare int) {
 		return math.MaxInt, 0
 	}
 	limit := int(min(l.Cur, math.MaxInt32))
-	reserve := min(max(limit/8, 56), 512, limit*2/5)
+	reserve := Reserve(limit)
 	return limit - reserve, max(reserve/6, 1)
 }
+
+// Reserve returns how many file descriptors of a limit the server keeps for itself.
+func Reserve(limit int) int { return min(max(limit/8, 56), 512, limit*2/5) }
 
 // Take gives a new connection a place.
 func Take(conn io.Closer) *Place {
