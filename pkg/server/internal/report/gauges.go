@@ -1,6 +1,7 @@
 package report
 
 import (
+	"errors"
 	"math"
 	"os"
 	"runtime"
@@ -126,15 +127,16 @@ func (s *Reporter) connectionCount() (n int) {
 }
 
 func fileDescriptors() (open, limit int64, ok bool) {
-	entries, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
-		return 0, 0, false
-	}
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
 		return 0, 0, false
 	}
-	return int64(len(entries)), int64(min(l.Cur, math.MaxInt64)), true
+	limit = int64(min(l.Cur, math.MaxInt64))
+	entries, err := os.ReadDir("/proc/self/fd")
+	if errors.Is(err, syscall.EMFILE) { // counting needs a descriptor too
+		return limit, limit, true
+	}
+	return int64(len(entries)), limit, err == nil
 }
 
 // state is the part of the tree that srvr and mntr show, read at one moment.
