@@ -291,6 +291,15 @@ groups:
           summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} is at its memory limit: writes that add to the tree are refused"
           description: "Reads and deletions work. Delete znodes, or raise memoryLimitInMb. zkctl status says more."
 
+      - alert: ZooKeeperConnectionsFull
+        expr: condition_connections_full{job="zookeeper"} > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#connections-full
+          summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} refuses new clients"
+          description: "zkctl status names the limit, and zkctl clients shows who has the connections."
+
       - alert: ZooKeeperSnapshotsFail
         expr: increase(snapshot_error_count{job="zookeeper"}[1h]) > 0
         labels: {severity: warning}

@@ -11,6 +11,9 @@ import (
 	"syscall"
 )
 
+// Code is the condition of a server that refuses new clients from all addresses, because it has reached maxCnxns or its limit of open files.
+const Code = "connections-full"
+
 // A Place is the share of one connection.
 type Place struct {
 	// Spare means that the regular places were taken. The connection may ask a short question, such
@@ -36,8 +39,8 @@ func places() (regular, spare int) {
 	return limit - reserve, max(reserve/6, 1)
 }
 
-// Reserve returns how many file descriptors of a limit the server keeps for itself.
-func Reserve(limit int) int { return min(max(limit/8, 56), 512, limit*2/5) }
+// Reserve returns how many file descriptors of a limit the server keeps for itself. An idle server of three has about 22 open.
+func Reserve(limit int) int { return min(max(limit/8, 56), 512, limit/8*5) }
 
 // Take gives a new connection a place.
 func Take(conn io.Closer) *Place {

@@ -8,6 +8,7 @@ import (
 	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -126,7 +127,7 @@ func Diagnose(f Facts) []Finding {
 // keepsDown reports whether a finding is among the causes for which an ensemble does not serve.
 func (f Facts) keepsDown(x Finding) bool {
 	observer := slices.ContainsFunc(f.Servers, func(s Server) bool { return s.Name == x.On && !s.Voter && f.Voters > 0 && s.ID > 0 })
-	return x.Severity == Error && !observer && !slices.Contains([]Code{BackupOverdue, SequenceLimit, ClientsShutOut, WrongEngine}, x.Code)
+	return x.Severity == Error && !observer && !slices.Contains([]Code{BackupOverdue, SequenceLimit, ClientsShutOut, WrongEngine, openfiles.Code}, x.Code)
 }
 
 // checks are in the order in which findings of the same severity are shown: causes before what may follow from them.

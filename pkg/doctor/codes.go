@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/cgroup"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -201,6 +202,7 @@ func conditionWhy() map[condition.Code]string {
 		condition.LinkUnsteady:       "writes through a server pause while its link to the leader is silent",
 		condition.QuorumPortClosed:   "a server cannot follow a leader whose quorum port it does not reach",
 		condition.ClientsDropped:     "the client sees only a lost connection, and its requests never succeed",
+		openfiles.Code:               "its clients stay connected, but the clients of a server that fails cannot move to it",
 		condition.GivenUp:            "writes to it would never reach the recovered ensemble, and its locks would not exclude the locks there",
 		condition.TwoHistories:       "clients that reach both sides see different data, and two of them can hold the same lock",
 		cgroup.Code:                  "each pause delays all requests of its clients, and the writes that wait for it. That can look like a slow disk",

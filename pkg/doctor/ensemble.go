@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
@@ -221,7 +222,7 @@ func (f Facts) remedy(c condition.Condition, s Server) []string {
 		return f.rescue(s)
 	case code == cgroup.Code:
 		return []string{"zkctl ping " + f.ask(s)}
-	case code == condition.ClientsDropped:
+	case code == condition.ClientsDropped, code == openfiles.Code:
 		return []string{"zkctl clients " + f.ask(s)}
 	case s.Host == nil || s.Host.Err != nil:
 		return commands(f.doctor(s))
@@ -245,8 +246,11 @@ func cutOff(f Facts) []Finding {
 		return nil
 	}
 	var out []Finding
+	explains := func(c condition.Condition) bool {
+		return c.Gravity != condition.Warning && c.Code != openfiles.Code
+	}
 	for _, s := range f.Servers {
-		if !seeks(s) || f.twin(s) != "" || f.separated(s) || s.Host != nil && slices.ContainsFunc(s.Host.Disks, Disk.full) || slices.ContainsFunc(s.Status.Conditions, func(c condition.Condition) bool { return c.Gravity != condition.Warning }) {
+		if !seeks(s) || f.twin(s) != "" || f.separated(s) || s.Host != nil && slices.ContainsFunc(s.Host.Disks, Disk.full) || slices.ContainsFunc(s.Status.Conditions, explains) {
 			continue
 		}
 		what := "the server runs, but has no leader"

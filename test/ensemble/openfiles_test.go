@@ -5,17 +5,26 @@ import (
 	"net"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
 // TestOutOfFiles: clients leak sessions, silent connections and HTTP connections.
 // The server refuses new sessions, answers words, and begins new log files.
 func TestOutOfFiles(t *testing.T) {
-	const limit = 200
+	for _, limit := range []int{64, 200} {
+		t.Run(fmt.Sprint(limit), func(t *testing.T) { outOfFiles(t, limit) })
+	}
+}
+
+func outOfFiles(t *testing.T, limit int) {
+	t.Helper()
 	binary, web := Binary(t), claimSubnet(t).host(1, 1)
 	launch := func(config string) *exec.Cmd {
 		return exec.Command("sh", "-c", `ulimit -n $0 && exec "$@"`, fmt.Sprint(limit), binary, "server", "start-foreground", config)
@@ -45,10 +54,13 @@ func TestOutOfFiles(t *testing.T) {
 	}
 	for session() {
 	}
-	if len(leaked) < limit/2 {
+	if len(leaked) < min(limit/2, limit-50) {
 		t.Fatalf("session %d is refused", len(leaked))
 	}
 	waitLog(t, e, 1, "limit of open files")
+	Eventually(t, "the condition", func() bool {
+		return !session() && slices.ContainsFunc(e.Status(1).Conditions, func(c condition.Condition) bool { return c.Code == openfiles.Code })
+	})
 	for range limit / 2 {
 		leak(e.Addr(1))
 		leak(web + ":2188")

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/zkctl/zkctl/internal/cgroup"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/internal/shellquote"
 )
 
@@ -72,7 +73,7 @@ func gravities() map[Code]Gravity {
 		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error, MemoryFull: Error,
 		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning, MemoryLow: Warning,
 		DiskStalled: Error, LinkUnsteady: Warning, QuorumPortClosed: Warning, ClientsDropped: Warning,
-		GivenUp: Error, TwoHistories: Error, cgroup.Code: Warning,
+		GivenUp: Error, TwoHistories: Error, openfiles.Code: Error, cgroup.Code: Warning,
 	}
 }
 

@@ -62,7 +62,7 @@ type conn struct {
 
 	// Only for the reader.
 	input      input
-	refusal    string    // why it may only ask a word; "" if it may have a session
+	refusal    error     // why it may only ask a word; nil if it may have a session
 	extra      bool      // it is beyond a limit of connections, and does not count for it
 	deadline   time.Time // for reads
 	source     lendable  // nil if the connection cannot be lent to a poller
@@ -121,10 +121,10 @@ func (c *conn) run(ctx context.Context) {
 		}
 		return
 	}
-	if c.extra || ok && c.refusal != "" {
+	if c.extra || ok && c.refusal != nil {
 		c.s.refuse(c.nc, c.refusal)
 	}
-	if !ok || c.refusal != "" {
+	if !ok || c.refusal != nil {
 		return
 	}
 	if n := binary.BigEndian.Uint32(head[:]); n <= uint32(min(readBuffer, c.s.cfg.MaxFrame)) { // the end of a term would close it from now on

@@ -211,6 +211,9 @@ func (s *Server) accept(ctx context.Context) error {
 			return fmt.Errorf("client port: %w", err)
 		case err != nil: // for example too many open files: existing connections continue
 			s.cfg.Logger.Warn("cannot accept a connection", "err", err)
+			if errors.Is(err, syscall.EMFILE) {
+				s.cfg.Drops.Add(time.Now(), netip.Addr{}, errNoFiles)
+			}
 			select {
 			case <-ctx.Done():
 			case <-time.After(pause):
@@ -231,6 +234,8 @@ const (
 	extraPatience = time.Second // until the word has arrived
 )
 
+const errNoFiles drops.Full = "the server needs its remaining file descriptors; raise its limit of open files (service.maxOpenFiles, ulimit -n)"
+
 // admit starts a connection, or closes it if there are too many.
 func (s *Server) admit(ctx context.Context, c *conn) {
 	nc := c.raw
@@ -240,7 +245,7 @@ func (s *Server) admit(ctx context.Context, c *conn) {
 	}
 	place := openfiles.Take(nc)
 	if place.Spare {
-		c.refusal = cmp.Or(c.refusal, "the server needs its remaining file descriptors; raise its limit of open files (service.maxOpenFiles, ulimit -n)")
+		c.refusal = cmp.Or[error](c.refusal, errNoFiles)
 	}
 	s.wg.Go(func() {
 		defer place.Release()
@@ -248,7 +253,9 @@ func (s *Server) admit(ctx context.Context, c *conn) {
 	})
 }
 
-func (s *Server) refuse(nc net.Conn, reason string) {
+func (s *Server) refuse(nc net.Conn, why error) {
+	reason := why.Error()
+	s.cfg.Drops.Add(time.Now(), addrOf(nc), why)
 	s.p.Stats().Guards.ConnectionsRejected.Add(1)
 	s.account().Refuse(addrOf(nc), apps.OverLimit, reason)
 	s.cfg.Logger.Warn("connection refused", "client", nc.RemoteAddr().String(), "why", reason)
@@ -261,11 +268,11 @@ func (s *Server) register(c *conn) bool {
 	defer s.mu.Unlock()
 	switch regular := len(s.conns) - s.extra; {
 	case s.cfg.MaxConns > 0 && regular >= s.cfg.MaxConns:
-		c.refusal = fmt.Sprintf("%d connections in all (maxCnxns)", s.cfg.MaxConns)
+		c.refusal = drops.Full(fmt.Sprintf("%d connections in all (maxCnxns)", s.cfg.MaxConns))
 	case s.cfg.MaxPerIP > 0 && s.perIP[c.ip] >= s.cfg.MaxPerIP:
-		c.refusal = fmt.Sprintf("%d connections from this address (maxClientCnxns)", s.cfg.MaxPerIP)
+		c.refusal = fmt.Errorf("%d connections from this address (maxClientCnxns)", s.cfg.MaxPerIP)
 	}
-	switch c.extra = c.refusal != ""; {
+	switch c.extra = c.refusal != nil; {
 	case !c.extra:
 		s.perIP[c.ip]++
 	case s.extra < mostExtra && s.cfg.IsWord != nil:

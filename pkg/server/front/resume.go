@@ -47,7 +47,7 @@ func (s *Server) resume(nc net.Conn, saved *inplace.Conn) error {
 	c.beginClient()
 	unsent := saved.Unsent
 	err := c.pc.Resume(saved.Session, func() { c.queueRaw(unsent) })
-	if err == nil && (c.refusal != "" || place.Spare) {
+	if err == nil && (c.refusal != nil || place.Spare) {
 		err = errors.New("the server has too many connections for its new limits")
 	}
 	if err != nil {

@@ -243,7 +243,7 @@ func limitFaults() []fault {
 				sh(`drop_in LimitNOFILE=64; restart; await serves`)(t, s)
 				clients(58, 20, idle)(t, s)
 			},
-			cause: []string{`open files|files .*open|file descriptor|NOFILE`},
+			cause: []string{`new clients are refused`, `open files|files .*open|file descriptor|NOFILE`},
 			step:  `NOFILE|limit|maxOpenFiles`, repair: func(t *testing.T, s *scene) {
 				s.stopClients()
 				sh(`drop_in ''; restart`)(t, s)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -227,8 +228,8 @@ func notCaused() map[doctor.Code]string {
 		doctor.Code(condition.DiskStalled): hardware, doctor.Code(condition.LinkUnsteady): hardware, doctor.Code(condition.QuorumPortClosed): hardware,
 
 		doctor.AddressWrong: reported, doctor.ElectionPortClosed: reported, doctor.Unsupervised: reported,
-		doctor.Code(condition.ClientsDropped): reported,
-		doctor.Unlisted:                       "it needs a host that is removed: TestHealth in test/hosts/e2e", doctor.NotExamined: "no command repairs a login: TestHealth in test/hosts/e2e",
+		doctor.Code(condition.ClientsDropped): reported, openfiles.Code: reported,
+		doctor.Unlisted: "it needs a host that is removed: TestHealth in test/hosts/e2e", doctor.NotExamined: "no command repairs a login: TestHealth in test/hosts/e2e",
 
 		doctor.Code(condition.GivenUp):      "it needs a recovery: TestGivenUpServersStop in test/hosts/e2e",
 		doctor.Code(condition.TwoHistories): "it needs a recovery: TestRehearsalStopsNoServer in test/hosts/e2e",

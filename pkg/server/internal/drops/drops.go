@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -30,6 +31,11 @@ type Ahead struct{ Seen, Last, Epoch int64 }
 
 func (e Ahead) Error() string { return fmt.Sprintf("0x%x, here 0x%x", e.Seen, e.Last) }
 
+// Full is the error for a connection above a limit that applies to all clients together. It says which limit.
+type Full string
+
+func (e Full) Error() string { return string(e) }
+
 // A series counts drops with the same cause.
 type series struct {
 	n    int
@@ -50,6 +56,7 @@ func (s *series) lasts(now time.Time) bool { return s.n >= often && now.Sub(s.la
 type Record struct {
 	mu             sync.Mutex
 	large, ahead   series
+	full           series
 	awaited        int64     // a zxid that a client has seen, and this server has not
 	since, refused time.Time // when it was first awaited, and when the last client was ahead
 }
@@ -63,6 +70,9 @@ func (r *Record) Add(now time.Time, client netip.Addr, err error) {
 	defer r.mu.Unlock()
 	if e, ok := errors.AsType[TooLarge](err); ok {
 		r.large.add(now, fmt.Sprintf("the client %s sends requests of %d bytes, and jute.maxbuffer allows %d", client, e.Size, e.Limit))
+	}
+	if e, ok := errors.AsType[Full](err); ok {
+		r.full.add(now, e.Error())
 	}
 	if e, ok := errors.AsType[Ahead](err); ok && r.neverReaches(now, e) {
 		r.ahead.add(now, fmt.Sprintf("the client %s has seen zxid 0x%x, which is ahead of this ensemble's history", client, e.Seen))
@@ -78,11 +88,16 @@ func (r *Record) neverReaches(now time.Time, e Ahead) bool {
 	return e.Seen>>32 > max(e.Epoch, e.Last>>32) || e.Seen >= r.awaited && now.Sub(r.since) >= catchUp
 }
 
-// Report sets or clears the condition.
+// Report sets or clears the conditions.
 func (r *Record) Report(now time.Time, to *condition.Registry) {
 	r.mu.Lock()
-	large, ahead := r.large, r.ahead
+	large, ahead, full := r.large, r.ahead, r.full
 	r.mu.Unlock()
+	if full.lasts(now) {
+		to.Set(openfiles.Code, "new clients are refused: "+full.text, "stop the clients that leak connections, or raise the limit")
+	} else {
+		to.Clear(openfiles.Code)
+	}
 	var text, do []string
 	if large.lasts(now) {
 		text, do = append(text, large.text), append(do, "let the client write less at once, or raise jute.maxbuffer on all servers")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -141,10 +142,13 @@ func (pr *Prober) startAdvice(e fourletter.Ensemble) string {
 	return "; if a server has stopped, fix the cause, and run zkctl start --only " + strings.Join(silent, " --only ")
 }
 
-// healthyInItself reports whether the servers are healthy, apart from a conflict with servers outside the ensemble. No wait ends that.
+// healthyInItself reports whether the servers are healthy, apart from a conflict with servers outside the ensemble, or too many
+// clients. No wait ends those.
 func healthyInItself(statuses []fourletter.Status, voters int) bool {
 	own := lists.Map(statuses, func(s fourletter.Status) fourletter.Status {
-		s.Conditions = lists.Filter(s.Conditions, func(c condition.Condition) bool { return c.Code != condition.TwoHistories })
+		s.Conditions = lists.Filter(s.Conditions, func(c condition.Condition) bool {
+			return c.Code != condition.TwoHistories && c.Code != openfiles.Code
+		})
 		return s
 	})
 	return fourletter.Evaluate(own, voters).Verdict == fourletter.Healthy
