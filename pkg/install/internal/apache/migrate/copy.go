@@ -13,6 +13,7 @@ import (
 	"github.com/zkctl/zkctl/internal/datacopy"
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
@@ -81,6 +82,11 @@ func ask(ctx context.Context, h driver.Host, v inventory.Server, op string, r da
 	case err != nil:
 		return a, &problem.Problem{Op: op, On: v.Name, Err: err, Do: "check that " + v.Paths.Binary + " on that host is this version of zkctl, and run the command again"}
 	case a.Damaged:
+		if r.From.Version != "" { // zkctl server rejoin cannot repair an Apache server
+			a.Error = strings.NewReplacer("; else "+logwalk.Remedy, "", "; "+logwalk.Remedy, "").Replace(a.Error)
+			a.Do += ". If Apache ZooKeeper is down there and the others serve, zkctl start --only " + v.Name + " lets it catch up. " +
+				"Otherwise see docs/reference/migration.md, Damaged files"
+		}
 		return a, &problem.Problem{Op: op, On: v.Name, Err: fmt.Errorf("%w: %s", errDamaged, a.Error), Do: a.Do}
 	case a.Behind: // Apache ZooKeeper 3.4 goes on serving when it cannot write its log
 		return a, &problem.Problem{Op: op, On: v.Name, Err: errors.New(a.Error),
