@@ -32,6 +32,13 @@ func needsLatency(method string) bool {
 	}, strings.TrimPrefix(method, curatorRecipes))
 }
 
+// heardSeed reports whether a listener of testMultiClients heard all values, and before them the initial value 10. A SharedCount
+// reports its value at the event CONNECTED. The test assumes that Curator's thread delivers that event before the first answer.
+func heardSeed(method, out string) bool {
+	m := regexp.MustCompile(`expected: <\[10, ([\d, ]+)\]> but was: <\[([\d, ]+)\]>`).FindStringSubmatch(out)
+	return method == curatorRecipes+"shared.TestSharedCount#testMultiClients()" && m != nil && m[1] == m[2]
+}
+
 // TestCuratorSuite runs the tests that Curator publishes for its recipes, with zkctl in the place of each server that they start.
 func TestCuratorSuite(t *testing.T) {
 	for _, name := range []string{"atomic", "barriers", "cache", "leader", "locks", "nodes", "queue", "shared", "watch"} {
@@ -67,7 +74,7 @@ func checkCurator(t *testing.T, selection ...string) {
 		t.Fatalf("something else than a test method has failed: %v", err)
 	}
 	for _, f := range failures {
-		if needsLatency(f.method) {
+		if needsLatency(f.method) || heardSeed(f.method, out) {
 			slow := append(slices.Clone(ours), "-Dzookeeper.clientCnxnSocket=org.apache.zookeeper.SlowSocket")
 			if out, err := runJUnit(t, slow, "--select-method", f.method); err != nil {
 				t.Errorf("%s has also failed with a slow connection: %v\n%s", f.method, err, out)
