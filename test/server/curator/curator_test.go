@@ -62,7 +62,7 @@ func checkCurator(t *testing.T, selection ...string) {
 		"-org.junit.jupiter:*", "-ch.qos.logback:*", "-io.netty:netty-tcnative-boringssl-static")
 	classes := t.TempDir()
 	testutil.Run(t, exec.Command(need.Program(t, "javac", "default-jdk-headless"), "-d", classes, "-sourcepath", classes, "-cp", path,
-		"testdata/ZooKeeperServerEmbeddedAdapter.java", "testdata/SlowSocket.java"))
+		"testdata/ZooKeeperServerEmbeddedAdapter.java", "testdata/SlowSocket.java", "testdata/ZooKeeperTestable.java"))
 	ours, apache := []string{"-cp", classes + ":" + path}, []string{"-cp", path}
 	out, err := runJUnit(t, ours, selection...)
 	if err == nil {
