@@ -84,7 +84,7 @@ func ask(ctx context.Context, h driver.Host, v inventory.Server, op string, r da
 	case a.Damaged:
 		if r.From.Version != "" { // zkctl server rejoin cannot repair an Apache server
 			a.Error = strings.NewReplacer("; else "+logwalk.Remedy, "", "; "+logwalk.Remedy, "").Replace(a.Error)
-			a.Do += ". If Apache ZooKeeper is down there and the others serve, zkctl start --only " + v.Name + " lets it catch up. " +
+			a.Do += ". If Apache ZooKeeper is down there and the others serve, run zkctl start --only " + v.Name + ", so that it catches up. " +
 				"Otherwise see docs/reference/migration.md, Damaged files"
 		}
 		return a, &problem.Problem{Op: op, On: v.Name, Err: fmt.Errorf("%w: %s", errDamaged, a.Error), Do: a.Do}

@@ -24,7 +24,7 @@ func TestHalfASnapshot(t *testing.T) {
 	if !errors.Is(err, errDamaged) || strings.Contains(err.Error(), "rejoin") {
 		t.Fatalf("got %v", err)
 	}
-	says(t, err, fmt.Sprint("zkctl start --only zk", sid))
+	says(t, err, fmt.Sprint("run zkctl start --only zk", sid))
 	b.Restart(sid)
 	ensemble.Eventually(t, "a copy", func() bool { return b.copies[sid].Prepare(t.Context()) == nil })
 	must(t, b.compare())
