@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/openfiles"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 )
 
@@ -39,6 +40,32 @@ func TestReport(t *testing.T) {
 		}
 		if r.Report(now.Add(quiet+time.Second), conditions); len(conditions.List()) > 0 {
 			t.Errorf("%s: the condition stays", name)
+		}
+	}
+}
+
+func TestFullComesAndGoes(t *testing.T) {
+	var r Record
+	now, conditions := time.Now(), condition.New(nil)
+	for i, step := range []struct {
+		after    time.Duration
+		refusals int
+		want     bool
+	}{
+		{0, 2, false},
+		{time.Second, 1, true},
+		{30 * time.Second, 0, true},
+		{time.Second, 0, false},
+		{time.Second, 2, false}, // the count begins again
+		{time.Second, 1, true},
+	} {
+		now = now.Add(step.after)
+		for range step.refusals {
+			r.Add(now, netip.Addr{}, Full("9 connections in all (maxCnxns)"))
+		}
+		r.Report(now, conditions)
+		if got, set := conditions.Get(openfiles.Code); set != step.want || set && !strings.Contains(got.Text, "maxCnxns") {
+			t.Errorf("step %d: got %+v, want a condition: %t", i, got, step.want)
 		}
 	}
 }
