@@ -52,7 +52,7 @@ func (s *Switch) Turn(r *roll.Roll, st *roll.Step, order roll.Order, compare, ti
 	t.Add(roll.Check, func(ctx context.Context) error {
 		err := compare(ctx)
 		if d, ok := errors.AsType[*Difference](err); ok {
-			s.damaged = slices.Contains(d.Servers, v.Name)
+			s.damaged, st.Progress.Differs = slices.Contains(d.Servers, v.Name), true
 		}
 		return err
 	})

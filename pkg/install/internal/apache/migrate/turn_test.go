@@ -375,6 +375,29 @@ func TestAnotherVoterDies(t *testing.T) {
 	}
 }
 
+// The leader dies when the new server zk2 starts, and then the comparison fails.
+func TestServerThatTheQuorumNeedsIsNotPutBack(t *testing.T) {
+	const start = 10 // the number of that operation
+	for _, to := range []inventory.Engine{zkctl, java} {
+		for _, next := range []inventory.Engine{zkctl, java} {
+			w := from(t, to, voters(3))
+			w.leader, w.diesAt, w.failAt = 0, start, start+1
+			err := w.migrate(to)
+			if len(w.stopped) != 1 || !w.hosts[1].sides[to].runs || !errors.Is(err, errInjected) ||
+				!strings.Contains(err.Error(), "a stop would interrupt the service: zk1 does not answer") {
+				t.Errorf("to %s: stopped %v: %v", to, w.stopped, err)
+			}
+			w.hosts[0].start(Other(to))
+			w.reach(next)
+		}
+		w := from(t, to, voters(3))
+		w.leader, w.diesAt, w.differs = 0, start, "zk2"
+		if err := w.migrate(to); !errors.Is(err, ErrTreesDiffer) || w.hosts[0].up() || !w.hosts[1].sides[Other(to)].runs {
+			t.Errorf("to %s: a server with a wrong tree was not put back: %v", to, err)
+		}
+	}
+}
+
 func TestFailedReturnSaysWhatItLeaves(t *testing.T) {
 	for to, want := range map[inventory.Engine]bool{java: true, zkctl: false} {
 		w := from(t, to, voters(3))

@@ -161,6 +161,26 @@ func TestOutageEndsTheRoll(t *testing.T) {
 	}
 }
 
+// closed is a world in which zk2 shuts out its clients after its restart.
+type closed struct{ *world }
+
+func (c closed) CheckClients(context.Context, inventory.Server) error {
+	if slices.Contains(c.did, "start new zk2") {
+		return &ShutOutError{Endpoint: "zk2:2181", Why: "refused"}
+	}
+	return nil
+}
+
+func TestPutBackKeepsTheQuorum(t *testing.T) {
+	for kills, says := range map[string]string{"": "former files were put back", "start new zk2": "a stop would interrupt the service: zk3 does not answer"} {
+		w := &world{down: make(map[string]bool), kills: kills}
+		err := w.restart(t.Context(), closed{w})
+		if err == nil || !strings.Contains(err.Error(), says) || slices.Contains(w.did, "stop new zk2") != (kills == "") {
+			t.Errorf("zk3 dies during %q: %q: %v", kills, w.did, err)
+		}
+	}
+}
+
 func TestClosedConnectionIsNoOutage(t *testing.T) {
 	w := &world{down: make(map[string]bool)}
 	w.inPlace = func(context.Context) (bool, error) {

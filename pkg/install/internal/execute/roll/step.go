@@ -40,6 +40,7 @@ type Progress struct {
 	Stopped bool // the server was down, and its start has begun
 	Started bool
 	Failed  bool
+	Differs bool // the server may have wrong data, so it is put back even if that interrupts the service
 }
 
 // A Change gives a server other files in its turn.
@@ -185,13 +186,18 @@ func (r *Roll) ServesAgain(ctx context.Context, v inventory.Server, forClients b
 	return r.admitsClients(ctx, "restart", v, fourletter.Serving)
 }
 
-// failed handles a turn that ended with cause: it puts the server back, if the turn has changed it. It returns the error
-// for the user. If wait is true, it waits until the server serves again.
+// failed handles a turn that ended with cause: it puts the server back, if the turn has changed it and the quorum
+// does not depend on it. It returns the error for the user. If wait is true, it waits until the server serves again.
 func (r *Roll) failed(ctx context.Context, st *Step, cause error, wait bool) error {
 	t, v := st.Progress, st.Server
 	t.Failed = true
 	if t.Started && ctx.Err() != nil { // it is unknown whether the server works; the next run finds out
 		return cause
+	}
+	if wait && st.kept && t.Started && !t.Differs {
+		if lack := r.watch.needs(ctx, v); lack != "" {
+			return fmt.Errorf("%w\n%s: it keeps running with its new files, because a stop would interrupt the service: %s", cause, v.Name, lack)
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), st.To.StartLimit()+r.Timeout)
 	defer cancel()

@@ -92,20 +92,12 @@ func (w *watch) err() error {
 	return context.Cause(w.outage)
 }
 
-// admit returns an error unless the others serve, so that the servers of the turn may be stopped or worked on. It waits for an
-// election, but not for a server that does not answer twice.
+// admit returns an error unless the others serve, so that the servers of the turn may be stopped or worked on.
 func (w *watch) admit(ctx context.Context) error {
 	if w == nil {
 		return nil
 	}
-	lack, missing := "", 0
-	err := w.Ensemble.Wait(ctx, w.Timeout, w.servers[0], "wait for a quorum of the others", func() (string, bool) {
-		statuses := w.Ensemble.Statuses(ctx)
-		if lack = w.lackWithout(statuses, serves, w.servers...); w.lackWithout(statuses, answers, w.servers...) != "" {
-			missing++
-		}
-		return lack, lack == "" || missing > 1 || w.err() != nil
-	})
+	lack, err := w.awaitQuorum(ctx)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -115,6 +107,29 @@ func (w *watch) admit(ctx context.Context) error {
 		w.lost(lack)
 	}
 	return w.err()
+}
+
+// awaitQuorum returns why the others do not serve as a quorum, or "". It waits for an election, but not for a server that does not
+// answer twice.
+func (w *watch) awaitQuorum(ctx context.Context) (lack string, err error) {
+	missing := 0
+	err = w.Ensemble.Wait(ctx, w.Timeout, w.servers[0], "wait for a quorum of the others", func() (string, bool) {
+		statuses := w.Ensemble.Statuses(ctx)
+		if lack = w.lackWithout(statuses, serves, w.servers...); w.lackWithout(statuses, answers, w.servers...) != "" {
+			missing++
+		}
+		return lack, lack == "" || missing > 1 || w.err() != nil
+	})
+	return lack, err
+}
+
+// needs returns why the ensemble would stop serving without a server of the turn, or "".
+func (w *watch) needs(ctx context.Context, v inventory.Server) string {
+	if w == nil || !serves(w.Ensemble.Status(ctx, v)) {
+		return ""
+	}
+	lack, _ := w.awaitQuorum(ctx) // after a timeout, lack has the reason
+	return lack
 }
 
 // Outage returns an error if the others have lost their quorum during the present turn.
