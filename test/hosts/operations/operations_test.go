@@ -214,7 +214,20 @@ func (s *scene) write(t *testing.T, m members) {
 }
 
 // onlyRestarts matches the plan for a server that has its new files already.
-var onlyRestarts = regexp.MustCompile(`(?m)^h\d+\n  restart server`)
+var onlyRestarts = regexp.MustCompile(`(?m)^(h\d+)\n  restart server`)
+
+// repeatedElections returns 1 if a repeated run has restarted one of the last two voters again, and else 0. zkctl records a restart
+// in place after it has succeeded, so a fault in between makes the next run repeat it. planned is the number of restarts without a fault.
+func (s *scene) repeatedElections(t *testing.T, output string, planned int) int64 {
+	t.Helper()
+	m := onlyRestarts.FindStringSubmatch(output)
+	if m == nil || !strings.Contains(output, "can vote during this change") ||
+		strings.Count(harness.Exec(t, s.Named(t, m[1]), "cat /var/log/zkctl/zookeeper.log"), `msg="restarting in place"`) <= planned {
+		return 0
+	}
+	t.Logf("the restart in place of %s was repeated", m[1])
+	return 1
+}
 
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
@@ -243,6 +256,7 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 		if s.secures && onlyRestarts.MatchString(result.All()) {
 			s.elects++ // the logins of that process are unknown, so they advance only after a round of restarts
 		}
+		s.elects += s.repeatedElections(t, result.All(), i+1)
 		if result.Code == 3 { // done, but a server has not joined again yet
 			if f.name == diskFull { // or it has stopped, and the command does not concern it
 				s.Sh(t, line("start"))
