@@ -38,6 +38,7 @@ var simScenarios = map[string][]string{
 		"3 | | recover", "3 | zk1:stopped zk2:stopped | recover", "3 | zk2:foreign zk3:dead | recover", "3 | zk2:foreign zk3:dead | recover --from zk1",
 		"3 reconfig recovered | | install --revert", "3 recovered | | remove zk1 --revert", "3 | zk2:behind zk3:foreign | uninstall --delete-data --only zk1",
 		"3 recovered | | install", "3 recovered | | install --revert", "3 recovered | zk1:stopped | install --revert",
+		"3 recovered | zk3:dead | remove zk2 --revert",
 	},
 	"weights": {
 		"3 weights | | remove zk1", "3 weights | | remove zk3", "3 weights | zk1:dead | replace zk1 --address", "3 weights | zk1:dead | recover", "3 weights | zk1:dead | restore",

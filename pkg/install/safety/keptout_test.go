@@ -17,3 +17,26 @@ func TestOtherHistoryDoesNotCount(t *testing.T) {
 		}
 	}
 }
+
+// A removal was interrupted after a had become the only member, and before it started.
+func TestRemoveAfterTheOtherWentOn(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(a, b *Server)
+		safe   bool
+	}{
+		"both are stopped":    {func(_, _ *Server) {}, true},
+		"b waits for a":       {func(_, b *Server) { b.Runs = true }, true},
+		"b serves":            {func(_, b *Server) { b.Serves = true }, false},
+		"b went on too":       {func(_, b *Server) { b.Members = []int{2} }, false},
+		"b has a later epoch": {func(_, b *Server) { b.Zxid = 2 << 32 }, false},
+		"a still lists b":     {func(a, _ *Server) { a.Members = []int{1, 2} }, false},
+		"a is empty":          {func(a, _ *Server) { a.Data = None }, false},
+	} {
+		a := Server{Name: "a", ID: 1, Reached: true, Data: Held, History: 2, Zxid: 1 << 32, Members: []int{1}, Alone: true}
+		b := Server{Name: "b", ID: 2, Reached: true, Data: Held, History: 1, Zxid: 1 << 32, Members: []int{1, 2}}
+		tc.change(&a, &b)
+		if got := Check([]Server{a, b}, Step{Kind: Remove, Servers: []string{"b"}}); got.Safe() != tc.safe {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}

@@ -26,13 +26,19 @@ func (e ensemble) remove() Answer {
 		return Answer{}
 	case len(stuck) > 0:
 		return refuse("make its host reachable, or stop the server there", "%s leads the ensemble, and its host cannot be reached to stop it", names(stuck))
-	case e.quorum(able) || len(voters) == 2 && len(able) == 1 && !e.quorum(leave):
+	case e.quorum(able) || len(voters) == 2 && (len(able) == 1 || stay[0].wentOnWithout(leave[0])) && !e.quorum(leave):
 		return ensemble{votes: e.votes, all: e.filter(func(s Server) bool { return !e.chosen(s) })}.leaveAtOnce()
 	case e.votes.Weighted() && !e.quorum(stay):
 		return refuse(reweigh+e.orRecover(""), "the others have too little weight for a quorum without %s", names(leave))
 	}
 	return refuse("start "+names(down)+" first"+e.orRecover(", or remove "+humanize.Plural(len(down), "it", "one of them")+" first"),
 		"without %s, %s must serve, and %s %s not", names(leave), e.need(), names(down), humanize.Plural(len(down), "does", "do"))
+}
+
+// wentOnWithout reports whether a server has become the only member, while the other one still waits for it. It then has a
+// history of its own, and can start alone.
+func (s Server) wentOnWithout(other Server) bool {
+	return s.single() && s.Alone && s.hasData() && !other.single() && !other.Serves && s.Zxid>>32 >= other.Zxid>>32
 }
 
 // orRecover ends the advice for an ensemble that may have lost its majority.

@@ -103,18 +103,29 @@ func refuse(op, name, why, do string) error {
 	return &problem.Problem{Op: op, On: name, Err: errors.New(why), Do: do}
 }
 
-// find returns the position of a server that leaves its machine. The others must be installed.
-func find(in plan.Inputs, op, name string) (at int, err error) {
+// find returns the position of a server that leaves its machine. The others must be installed. givenUp is the refusal for servers
+// with an outdated history, or nil.
+func find(in plan.Inputs, op, name string, givenUp error) (at int, err error) {
 	if at = in.Hosts.Index(name); at < 0 {
 		return at, refuse(op, name, "the inventory has no such host", "")
 	}
-	return at, cmp.Or(check.GivenUp(in), in.State.AllInstalled(name))
+	return at, cmp.Or(givenUp, in.State.AllInstalled(name))
+}
+
+// othersGivenUp is [check.GivenUp] for a removal. The last of two servers begins a history of its own. After an interrupted run,
+// the leaving server therefore has an outdated one. That is allowed unless it serves.
+func othersGivenUp(in plan.Inputs, name string) error {
+	_, old := risk.Displacing(in.State.Servers, in.State.HasDropped)
+	if len(in.State.Servers) == 2 && slices.Equal(old, []string{name}) && !in.State.Serving[name] {
+		return nil
+	}
+	return check.GivenUp(in)
 }
 
 // Remove returns the operation of [install.Session.PlanRemove].
 func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
 	o := Operation{Host: name, Inventory: after, Renamed: in.Opts.Renamed, Reconfig: slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)}
-	at, err := find(in, "remove", name)
+	at, err := find(in, "remove", name, othersGivenUp(in, name))
 	if err != nil {
 		return o, err
 	}
@@ -170,7 +181,7 @@ func handOver(in plan.Inputs, at int) []Stage {
 // Replace returns the operation of [install.Session.PlanReplace].
 func Replace(in plan.Inputs, name string, after *inventory.Inventory) (Operation, error) {
 	o := Operation{Host: name, Inventory: after, Renamed: in.Opts.Renamed}
-	at, err := find(in, "replace", name)
+	at, err := find(in, "replace", name, check.GivenUp(in))
 	servers, invalid := after.Resolve(nil)
 	if err := cmp.Or(err, invalid); err != nil {
 		return o, err
