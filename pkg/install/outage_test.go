@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,6 +87,9 @@ func paddedBinary(t *testing.T, n int) *Binary {
 	return b
 }
 
+// outageWarning matches the warning after the kill of zk3. It also names zk2 if that has lost its leader.
+var outageWarning = regexp.MustCompile(`lost their quorum: (zk2 does not serve, )?zk3 does not answer`)
+
 // killDuringTurn carries out a plan for zk1, and kills zk3 before the nth command on its host. It then starts zk3 again.
 func killDuringTurn(t *testing.T, inv *inventory.Inventory, n int, options func(*Options), plan planFunc) (killed, outage bool) {
 	var began, warned atomic.Bool
@@ -110,7 +114,7 @@ func killDuringTurn(t *testing.T, inv *inventory.Inventory, n int, options func(
 	}
 	reporter := &events{hook: func(e Event) {
 		began.CompareAndSwap(false, e.Phase == PhaseStart)
-		warned.CompareAndSwap(false, e.Kind == Note && strings.Contains(e.What, "lost their quorum: zk3 does not answer"))
+		warned.CompareAndSwap(false, e.Kind == Note && outageWarning.MatchString(e.What))
 	}}
 	s = session(t, inv, func(o *Options) {
 		options(o)
