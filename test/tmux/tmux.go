@@ -21,7 +21,8 @@ func Open(t *testing.T, columns, lines int, environment ...string) *Terminal {
 	t.Helper()
 	need.Program(t, "tmux", "tmux")
 	w := &Terminal{t, t.TempDir() + "/tmux"}
-	args := []string{"-f", "/dev/null", "new-session", "-d", "-x", fmt.Sprint(columns), "-y", fmt.Sprint(lines), "env", "LC_ALL=C.UTF-8"}
+	args := []string{"-f", "/dev/null", "new-session", "-d", "-x", fmt.Sprint(columns), "-y", fmt.Sprint(lines), "env", "LC_ALL=C.UTF-8",
+		"HISTFILE="} // or bash writes to the home directory when it ends, which may be after the test
 	w.Do(append(append(args, environment...), "bash", "--noprofile", "--norc")...)
 	t.Cleanup(func() { w.Do("kill-server") })
 	return w
