@@ -39,6 +39,7 @@ func resultOf(hosts []execute.HostResult, err error) (Result, error) {
 // continue. The error joins the errors of all machines, in inventory order. Apply locks the hosts, unless the session
 // has done so already, and stops if it loses a lock.
 func (s *Session) Apply(ctx context.Context, plan Plan) (Result, error) {
+	s.changedBackups = plan.whole().Has(spec.BackupStep)
 	return resultOf(execute.Apply(ctx, s.bind(plan)))
 }
 

@@ -1,15 +1,42 @@
 package install
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 )
+
+// A server reads its job only every few seconds. The status after the removal of a job must not call that job overdue.
+func TestOverdueBackupRemoved(t *testing.T) {
+	testutil.Repeating(t)
+	inv, dir, _ := installLocal(t, 1)
+	v := serverOf(t, inv, "zk1")
+	job := backupjob.Job{Ensemble: v.Ensemble, Server: v.Name, ID: v.ID, Config: spec.ConfigOf(v), Cron: "0 * * * *", Keep: 1,
+		Dir: filepath.Join(dir, "backups"), Record: filepath.Join(dir, "record.json")}
+	must(t, job.WriteRecord(backupjob.Record{Cron: job.Cron, Good: time.Now().Add(-48 * time.Hour)}))
+	testutil.WriteFile(t, spec.BackupJobFile(v), string(job.Text()), 0o644)
+	s := session(t, inv, nil)
+	plan := mustPlan(t, s)
+	testutil.Waiter{Limit: time.Minute, Pause: 50 * time.Millisecond}.Until(t, "an overdue backup", func() bool {
+		b := s.Status(t.Context()).Members[0].Backup
+		return b != nil && b.Error == "" && b.Deadline.Before(time.Now())
+	})
+
+	mustApply(t, s, plan)
+	e, err := s.Verify(t.Context())
+	must(t, err)
+	if b := e.Members[0].Backup; b != nil {
+		t.Errorf("the status has the removed job: %+v", b)
+	}
+}
 
 // TestBackupSchedule follows the scheduled backup through a change, a rename and its removal, with each scheduler.
 func TestBackupSchedule(t *testing.T) {

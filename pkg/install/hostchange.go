@@ -43,7 +43,7 @@ func (c *HostChange) changeTo(ctx context.Context, s *Session, inv *inventory.In
 	}
 	after, err := s.with(ctx, inv, only, renamed)
 	if after.hosts != nil {
-		c.after = &Session{after}
+		c.after = &Session{scope: after}
 	}
 	return err
 }

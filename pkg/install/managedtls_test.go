@@ -224,7 +224,7 @@ func TestTLSLevelsStayCompatible(t *testing.T) {
 		names := []string{"a", "b", "c", "d", "e"}[:2+r.IntN(4)]
 		running := make(map[string]tlsplan.Level)
 		hosts := &gather.Fleet{}
-		s := &Session{scope{hosts: hosts, state: &facts.Ensemble{Hosts: hosts, Found: make(map[string]gather.Server), Records: make(map[string]gather.Record)}}}
+		s := &Session{scope: scope{hosts: hosts, state: &facts.Ensemble{Hosts: hosts, Found: make(map[string]gather.Server), Records: make(map[string]gather.Record)}}}
 		var trace []string
 		for run := range 8 {
 			managed := inventory.TLS{}

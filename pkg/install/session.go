@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
@@ -18,7 +19,10 @@ import (
 )
 
 // A Session is one run on the machines of an inventory. It must not be used concurrently.
-type Session struct{ scope }
+type Session struct {
+	scope
+	changedBackups bool // the last plan that was applied changes scheduled backups
+}
 
 // Open connects to every machine and reads the ids of its servers. The error joins those of all machines, in inventory
 // order. It matches [ErrMismatch] if the hosts do not belong to the inventory.
@@ -49,7 +53,7 @@ func openAll(ctx context.Context, opts Options) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Session{newScope(own, events, hosts, &admit.Holding{})}
+	s := &Session{scope: newScope(own, events, hosts, &admit.Holding{})}
 	if err := s.connect(ctx, events); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -117,9 +121,29 @@ func (s *Session) Via(v inventory.Server) fourletter.Dialer {
 
 // Verify waits until there is a leader and every server of the inventory serves. The leader may be a server that was taken
 // out of the inventory and is still a member. Verify gives up after the session's timeout. It returns the last status of
-// the ensemble, also with an error.
+// the ensemble, also with an error. After a change of the scheduled backups, it also waits until the servers have noticed it.
 func (s *Session) Verify(ctx context.Context) (fourletter.Ensemble, error) {
-	return s.prober.Verify(ctx)
+	e, err := s.prober.Verify(ctx)
+	if err == nil && s.changedBackups && reportsBackupFault(e) {
+		_ = spec.Until(ctx, backupJobDelay, time.Second/2, func() bool { // a fault that stays belongs to the new job
+			if now := s.Status(ctx); ctx.Err() == nil {
+				e = now
+			}
+			return !reportsBackupFault(e)
+		})
+	}
+	return e, err
+}
+
+// backupJobDelay is the time for which a server may still report on a backup job that was changed or removed. It reads the
+// job every five seconds.
+const backupJobDelay = 6 * time.Second
+
+// reportsBackupFault reports whether a server says that its scheduled backup has failed or is overdue.
+func reportsBackupFault(e fourletter.Ensemble) bool {
+	return slices.ContainsFunc(e.Members, func(m fourletter.Member) bool {
+		return m.Backup != nil && (m.Backup.Error != "" || time.Now().After(m.Backup.Deadline))
+	})
 }
 
 // Complaints returns the last warning or error in the log of each server that does not serve. Logs that cannot be read

@@ -218,6 +218,13 @@ func (p Plan) RestartsAny() bool {
 // Starts returns the starts and the restarts of the first stage.
 func (p Plan) Starts() []Start { return p.First().Starts() }
 
+// Has reports whether a step has a change on any host, in any stage.
+func (p Plan) Has(step spec.Step) bool {
+	return slices.ContainsFunc(p.Parts(), func(h HostPlan) bool {
+		return slices.ContainsFunc(h.Changes, func(c Change) bool { return c.Step == step })
+	})
+}
+
 // Empty reports whether there is nothing to do.
 func (p Plan) Empty() bool { return p.Len() == 0 }
 
