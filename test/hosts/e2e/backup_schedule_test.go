@@ -24,14 +24,16 @@ func scheduledBackups(t *testing.T, w *world) {
 	plain := w.installed(t)
 	k, pids := w.keep(t, w.Servers), w.pids(t)
 	harness.ExecAll(t, w.Servers, "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
-	inv := w.scheduleBackup(t, time.Now().Add(-10*time.Minute))
+	began := time.Now()
+	inv := w.scheduleBackup(t, began.Add(-10*time.Minute))
+	took := time.Since(began) // the next schedule takes about as long to install
 	says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 	w.wantPIDs(t, pids)
 	w.awaitText(t, "last backup: none yet", "status", "-i", inv)
 
 	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
 	away := w.Others(w.Leader(t, inv))[0]
-	for margin := 8 * time.Second; ; margin *= 3 {
+	for margin := took; ; margin *= 2 {
 		due := time.Now().Add(margin).Truncate(time.Minute).Add(time.Minute)
 		inv = w.scheduleBackup(t, due)
 		must(t, away.Kill(t.Context()))
