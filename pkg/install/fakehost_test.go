@@ -58,6 +58,7 @@ type fakeHost struct {
 	leads    string   // output of discover.SearchScript
 	mode     string   // role of the server if it serves
 	knock    string   // result of a connection to a port of another host
+	silences int      // how many runs of spec.Script get no answer before that
 	logged   string   // last warning of the server
 	traits   string   // output of gather.SystemScript and gather.AddressScript
 	label    string   // SELinux type of the program or of its directory
@@ -383,6 +384,10 @@ func (h *fakeHost) script(script string, args []string, cmd transport.Command) (
 			})
 		}
 	case spec.Script:
+		if h.silences > 0 {
+			h.silences--
+			return fmt.Sprintf("%s %s %s\n", args[0], args[1], spec.NoAnswer), 0, nil
+		}
 		return fmt.Sprintf("%s %s %s \n", args[0], args[1], h.knock), 0, nil
 	case discover.SearchScript:
 		return h.leads, 0, nil

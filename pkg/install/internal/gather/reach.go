@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -65,6 +66,26 @@ type trial struct {
 // hosts. What it cannot prove is not in the result.
 func (fl *Fleet) TryPaths(ctx context.Context, paths []Path) Reach {
 	knocks, untried := knockAll(ctx, paths)
+	machines := slices.Collect(maps.Keys(knocks))
+	for i, own := range parallel.Map(machines, func(_ int, m *Machine) []knock {
+		return repeatSilent(knocks[m], func(pairs []string) string {
+			out, _ := m.now(ctx, repeatStep, spec.Script, pairs...) // the first result stands then
+			return out
+		})
+	}) {
+		knocks[machines[i]] = own
+	}
+	return Reach{Untried: untried, Blocks: fl.blocks(ctx, paths, knocks)}
+}
+
+// TryPathsOnce is [Fleet.TryPaths] for a caller that repeats it. It does not knock again at a silent port.
+func (fl *Fleet) TryPathsOnce(ctx context.Context, paths []Path) []Block {
+	knocks, _ := knockAll(ctx, paths)
+	return fl.blocks(ctx, paths, knocks)
+}
+
+// blocks explains the paths on which no knock found an open port.
+func (fl *Fleet) blocks(ctx context.Context, paths []Path, knocks map[*Machine][]knock) []Block {
 	var failed []trial
 	for _, p := range paths {
 		t := trial{Path: p, knocks: lists.Filter(knocks[p.From], func(k knock) bool { return k.endpoint == p.endpoint() })}
@@ -82,9 +103,9 @@ func (fl *Fleet) TryPaths(ctx context.Context, paths []Path) Reach {
 		})
 	}
 	machines := lists.Unique(lists.Map(failed, func(t trial) string { return t.To.Machine() }))
-	return Reach{Untried: untried, Blocks: slices.Concat(parallel.Map(machines, func(_ int, machine string) []Block {
+	return slices.Concat(parallel.Map(machines, func(_ int, machine string) []Block {
 		return fl.examine(ctx, lists.Filter(failed, func(t trial) bool { return t.To.Machine() == machine }))
-	})...)}
+	})...)
 }
 
 // knockAll knocks once for each path, with one command on each machine.

@@ -74,6 +74,9 @@ func Until(ctx context.Context, limit, interval time.Duration, is func() bool) e
 	return nil
 }
 
+// NoAnswer is the result that [Script] prints for an attempt that ran out of time.
+const NoAnswer = "no answer within 3s"
+
 // Script tries to connect to each "host port" of its arguments, at each address of the host as a server does, all in parallel.
 // It prints "host port result", the address, and the output of route_to for it, with tabs between the three.
 const Script = hostfact.Addresses + hostfact.Route + `export LC_ALL=C
@@ -88,7 +91,7 @@ fi
 knock() {
   out=$(connect "$3" "$2" 2>&1 </dev/null)
   case "$? $out" in
-    "0 "*) r=open ;; 124*|143*) r="no answer within 3s" ;; "1 "|*[Rr]efused*) r=refused ;; *) r=${out##*: } ;;
+    "0 "*) r=open ;; 124*|143*) r="` + NoAnswer + `" ;; "1 "|*[Rr]efused*) r=refused ;; *) r=${out##*: } ;;
   esac
   printf '%s %s %s\t%s\t%s\n' "$1" "$2" "$(printf %s "$r" | tr '\n' ' ')" "$3" "$([ "$r" = open ] || route_to "$3")"
 }

@@ -71,11 +71,11 @@ func (w *portWatch) hopeless(ctx context.Context) bool {
 	among := func(servers []inventory.Server, p gather.Path) (from, to bool) {
 		return slices.ContainsFunc(servers, p.From.Has), slices.Contains(spec.Names(servers), p.To.Name)
 	}
-	blocks := w.Hosts.TryPaths(ctx, lists.Filter(w.Hosts.Paths(), func(p gather.Path) bool {
+	blocks := w.Hosts.TryPathsOnce(ctx, lists.Filter(w.Hosts.Paths(), func(p gather.Path) bool {
 		fromRuns, toRuns := among(runs, p)
 		fromSeeks, toSeeks := among(seeks, p)
 		return !p.Clients && fromRuns && toRuns && (fromSeeks || toSeeks)
-	})).Blocks
+	}))
 	if ctx.Err() != nil {
 		return false
 	}
