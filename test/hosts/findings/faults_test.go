@@ -160,7 +160,8 @@ func diskFaults() []fault {
 func loadFaults() []fault {
 	return []fault{
 		{code: doctor.NearConnLimit, apache: true, cause: connect(50), person: disconnect},
-		{code: doctor.NearFileLimit, cause: steps(dropIn("LimitNOFILE=64"), connect(35)), person: steps(disconnect, dropIn(""))},
+		// With this limit the server accepts 24 connections.
+		{code: doctor.NearFileLimit, cause: steps(dropIn("LimitNOFILE=64"), connect(18)), person: steps(disconnect, dropIn(""))},
 		{code: doctor.LargeData, apache: true, cause: func(t *testing.T, s *scene) {
 			s.h = s.leader // Apache's measures proposals, and zkctl's has the client
 			s.Fill(t, 0, 900000, s.h)
