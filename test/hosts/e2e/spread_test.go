@@ -78,7 +78,8 @@ func balanceClients(t *testing.T, w *world) {
 				}
 			}
 		}()
-		eventually(t, "a session", func() error { _, _, err := conn.Exists("/"); return err })
+		// Without a watch, doctor takes so many idle clients for a leak after 70 seconds.
+		eventually(t, "a session", func() error { _, _, _, err := conn.ExistsW("/"); return err })
 		if i%15 == 0 {
 			_, err := conn.Create(fmt.Sprint("/owner-", i), nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll))
 			must(t, err)
