@@ -32,20 +32,29 @@ type Tree struct {
 // ErrTreesDiffer means that servers have different znodes after the same transaction.
 var ErrTreesDiffer = errors.New("the trees differ")
 
-// A Difference is an error that matches [ErrTreesDiffer].
+// A Difference is an error that matches [ErrTreesDiffer]. Damaged files count as one, because no server may go on with them.
 type Difference struct {
 	Servers []string // those that differ from most of the others
 	Zxid    int64
 	What    string
+	damage  error // takes the place of What, if files are damaged
 }
 
-// Error names the servers and some of the znodes.
+// Error names the servers and some of the znodes, or the damage.
 func (d *Difference) Error() string {
+	if d.damage != nil {
+		return d.damage.Error()
+	}
 	return fmt.Sprintf("%v at 0x%x on %s: %s", ErrTreesDiffer, d.Zxid, strings.Join(d.Servers, ", "), d.What)
 }
 
 // Unwrap returns [ErrTreesDiffer].
 func (d *Difference) Unwrap() error { return ErrTreesDiffer }
+
+// Remedy returns the advice for the user.
+func (d *Difference) Remedy() string {
+	return cmp.Or(problem.Remedy(d.damage), "see docs/reference/migration.md, The trees differ")
+}
 
 const (
 	compareLimit    = 15 * time.Minute
@@ -104,6 +113,7 @@ type compared struct {
 	request datacopy.Request // its From is empty if the files cannot be read
 	sums    datacopy.Sums
 	wrong   string // how it differs
+	damage  error  // matches errDamaged
 }
 
 type comparison []*compared
@@ -199,8 +209,8 @@ func (c comparison) run(ctx context.Context) (string, error) {
 func (c comparison) difference(zxid int64) error {
 	d := &Difference{Zxid: zxid}
 	for _, s := range c {
-		if s.wrong != "" {
-			d.Servers, d.What = append(d.Servers, s.Server.Name), s.wrong
+		if s.wrong != "" || s.damage != nil {
+			d.Servers, d.What, d.damage = append(d.Servers, s.Server.Name), s.wrong, errors.Join(d.damage, s.damage)
 		}
 	}
 	if len(d.Servers) == 0 {
@@ -212,7 +222,7 @@ func (c comparison) difference(zxid int64) error {
 func (s *compared) sum(ctx context.Context) error {
 	a, err := s.ask(ctx, datacopy.Sum)
 	if s.sums = a.Sums; errors.Is(err, errDamaged) {
-		s.wrong = a.Error
+		s.damage = err
 		return nil
 	}
 	return err

@@ -227,7 +227,8 @@ func TestCompareTreesFindsDifferences(t *testing.T) {
 	wrong.Server.Paths.DataDir = dir
 	b.copies[2] = wrong
 	var d *Difference
-	if err := b.compare(); !errors.As(err, &d) || !errors.Is(err, ErrTreesDiffer) || !slices.Equal(d.Servers, []string{"zk2"}) || !strings.Contains(d.What, "see /forged") {
+	if err := b.compare(); !errors.As(err, &d) || !errors.Is(err, ErrTreesDiffer) || !slices.Equal(d.Servers, []string{"zk2"}) ||
+		!strings.Contains(d.What, "see /forged") || !strings.Contains(d.Remedy(), "The trees differ") {
 		t.Errorf("with other files: %v", err)
 	}
 
