@@ -26,14 +26,19 @@ const (
 	hostDies     = "a host dies"
 	hostCut      = "a host is cut off"
 	diskFull     = "a disk is full"
+	logDamaged   = "an old log is damaged"
 )
 
 // faults returns the faults that can hit an operation.
 func (op operation) faults() []fault {
+	all := faults()
 	if op.engine != "" && hasTurns(op.run(nil)[0]) {
-		return append(faults(), turnFaults()...)
+		all = append(all, turnFaults()...)
 	}
-	return faults()
+	if op.name == "migrate" {
+		all = append(all, fault{name: logDamaged, strike: (*scene).damageLog})
+	}
+	return all
 }
 
 func faults() []fault {

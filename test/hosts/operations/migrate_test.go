@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -181,10 +182,27 @@ func (s *scene) breakNewServer(t *testing.T, command string, r *rand.Rand) {
 	harness.Exec(t, h, `mv "$1.whole" "$1"`, program)
 }
 
+// damageLog damages the first record in each log of a follower, which goes on serving. The command must not replace it.
+func (s *scene) damageLog(t *testing.T, command string, _ *rand.Rand) {
+	t.Helper()
+	h := s.Named(t, s.follower)
+	if !s.startApache(t, "restart", h) { // it begins a second log
+		t.Fatalf("Apache ZooKeeper on %s does not restart", h.Name)
+	}
+	s.Healthy(t, inventory)
+	s.writer.Progress(t)
+	harness.Exec(t, h, `for log in "$1"/version-2/log.*; do printf damage | dd of="$log" bs=1 seek=40 conv=notrunc; done`,
+		cmp.Or(s.site.DataLogDir, s.site.DataDir))
+	s.Expect(t, 1, line(command), h.Name)
+	if found := running(h); !slices.Equal(found, []string{apache}) {
+		t.Fatalf("%s runs %q after the refusal", h.Name, found)
+	}
+}
+
 var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) -i \S+ --only (h\d)`)
 
-// revive follows the advice of migrate for an Apache server that a full disk has ended, or that has stopped logging. It returns
-// false if the output has no such advice.
+// revive follows the advice of migrate, and "Damaged files" in the manual, for an Apache server that has ended, has stopped
+// logging, or has damaged files. It returns false if the output has no such advice.
 func (s *scene) revive(t *testing.T, output string) bool {
 	t.Helper()
 	advice := advisedStart.FindStringSubmatch(output)
@@ -195,8 +213,12 @@ func (s *scene) revive(t *testing.T, output string) bool {
 	if s.Status(t, inventory).Leader == h.Name { // it can win the election that its own failure has caused
 		s.elects++
 	}
-	if !s.startApache(t, verb+" --timeout 20s", h) && len(running(h)) == 0 {
-		t.Logf("Apache ZooKeeper on %s cannot read its own log, so it gets the data of its leader", h.Name)
+	runsDamaged := strings.Contains(output, "the files are damaged") && len(running(h)) > 0
+	if runsDamaged {
+		s.Expect(t, 0, line("stop --yes --only "+h.Name))
+	}
+	if runsDamaged || !s.startApache(t, verb+" --timeout 20s", h) && len(running(h)) == 0 {
+		t.Logf("the log of Apache ZooKeeper on %s is damaged, so it gets the data of its leader", h.Name)
 		harness.Exec(t, h, `for dir in $1 $2; do mv "$dir/version-2" "$dir/damaged"; done`, s.site.DataDir, s.site.DataLogDir)
 		if !s.startApache(t, "start", h) {
 			t.Fatalf("Apache ZooKeeper on %s does not start", h.Name)

@@ -250,8 +250,10 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 			}
 		}
 		result := s.Sh(t, line(command))
-		if result.Code == 1 && f.name == diskFull && s.engine != "" && s.revive(t, result.All()) {
-			result = s.Sh(t, line(command))
+		for range 2 { // a server that logs again can still have the damage that the full disk has left
+			if result.Code == 1 && (f.name == diskFull || f.name == logDamaged) && s.engine != "" && s.revive(t, result.All()) {
+				result = s.Sh(t, line(command))
+			}
 		}
 		if s.secures && onlyRestarts.MatchString(result.All()) {
 			s.elects++ // the logins of that process are unknown, so they advance only after a round of restarts
