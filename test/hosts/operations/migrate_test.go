@@ -215,7 +215,7 @@ func (s *scene) revive(t *testing.T, output string) bool {
 	}
 	runsDamaged := strings.Contains(output, "the files are damaged") && len(running(h)) > 0
 	if runsDamaged {
-		s.Expect(t, 0, line("stop --yes --only "+h.Name))
+		s.stopApache(t, h)
 	}
 	if runsDamaged || !s.startApache(t, verb+" --timeout 20s", h) && len(running(h)) == 0 {
 		t.Logf("the log of Apache ZooKeeper on %s is damaged, so it gets the data of its leader", h.Name)
@@ -228,11 +228,27 @@ func (s *scene) revive(t *testing.T, output string) bool {
 	return true
 }
 
-// startApache runs start or restart for a host, and reports whether that worked. In the layout Debian the command line has a
-// secret, so without systemd zkctl refers to the program that manages the server.
+// unmanaged is how zkctl refers to the program that manages a server. It does so in the layout Debian without systemd, where the
+// command line has a secret.
+const unmanaged = "the inventory does not say how"
+
+func (s *scene) stopApache(t *testing.T, h *testbed.Host) {
+	t.Helper()
+	if result := s.Sh(t, line("stop --yes --only "+h.Name)); strings.Contains(result.All(), unmanaged) {
+		harness.Exec(t, h, "/etc/init.d/zookeeper stop")
+	}
+	fixture.Eventually(t, "the end of the server of "+h.Name, func() error {
+		if found := running(h); len(found) > 0 {
+			return fmt.Errorf("it runs %q", found)
+		}
+		return nil
+	})
+}
+
+// startApache runs start or restart for a host, and reports whether that worked.
 func (s *scene) startApache(t *testing.T, command string, h *testbed.Host) bool {
 	t.Helper()
-	if result := s.Sh(t, line(command+" --yes --only "+h.Name)); !strings.Contains(result.All(), "the inventory does not say how") {
+	if result := s.Sh(t, line(command+" --yes --only "+h.Name)); !strings.Contains(result.All(), unmanaged) {
 		return result.Code == 0
 	}
 	harness.Exec(t, h, "/etc/init.d/zookeeper restart")
