@@ -107,7 +107,9 @@ func TestOutdatedEngine(t *testing.T) {
 			commands = append(commands, "upgrade -y", "reconfig -y", "tls enable -y", "recover -y")
 		}
 		for _, command := range commands {
-			if code, out := runAdopted(t, dir, command); code != cmdutil.ExitFailed || !strings.Contains(out, "it says engine: "+engine+", but zk2 has") {
+			code, out := runAdopted(t, dir, command)
+			if code != cmdutil.ExitFailed || !strings.Contains(out, "it says engine: "+engine+", but zk2 has") ||
+				!strings.Contains(out, "if migrate asks for this command first, set engine") {
 				t.Errorf("engine: %s, zkctl %s: status %d:\n%s", engine, command, code, out)
 			}
 		}

@@ -182,7 +182,8 @@ func (s *scene) breakNewServer(t *testing.T, command string, r *rand.Rand) {
 	harness.Exec(t, h, `mv "$1.whole" "$1"`, program)
 }
 
-// damageLog damages the first record in each log of a follower, which goes on serving. The command must not replace it.
+// damageLog damages the first record in each log of a follower, which goes on serving. The command must not replace it. Before
+// that, the operator dies in the turn of the other follower, whose engine is then outdated in the inventory.
 func (s *scene) damageLog(t *testing.T, command string, _ *rand.Rand) {
 	t.Helper()
 	h := s.Named(t, s.follower)
@@ -191,6 +192,11 @@ func (s *scene) damageLog(t *testing.T, command string, _ *rand.Rand) {
 	}
 	s.Healthy(t, inventory)
 	s.writer.Progress(t)
+	other := s.Servers[slices.IndexFunc(s.Servers, func(o *testbed.Host) bool { return o != h && o.Name != s.leader })]
+	run, last := s.start(t, command+" --only "+other.Name), moments(other, command)[3]
+	run.Until(t, last.name, last.reached)
+	s.hit(t, run, faults()[0], nil)
+	harness.Repair(t, s.Testbed)
 	harness.Exec(t, h, `for log in "$1"/version-2/log.*; do printf damage | dd of="$log" bs=1 seek=40 conv=notrunc; done`,
 		cmp.Or(s.site.DataLogDir, s.site.DataDir))
 	s.Expect(t, 1, line(command), h.Name)
@@ -232,9 +238,28 @@ func (s *scene) revive(t *testing.T, output string) bool {
 // command line has a secret.
 const unmanaged = "the inventory does not say how"
 
+var advisedEngine = regexp.MustCompile(`(?s)but (h\d) has .*if migrate asks for this command first, set engine: (\w+)`)
+
+// shCorrecting runs a command that migrate has asked for. It follows the advice for each engine that is outdated in the inventory.
+func (s *scene) shCorrecting(t *testing.T, command string) fixture.Result {
+	t.Helper()
+	result := s.Sh(t, line(command))
+	for range s.Servers {
+		advice := advisedEngine.FindStringSubmatch(result.All())
+		if advice == nil {
+			break
+		}
+		t.Logf("the inventory gets engine: %s for %s", advice[2], advice[1])
+		harness.Exec(t, s.Operator, `sed -i -e "/- name: $2\$/,/- name: /{/^    engine:/d}" -e "/- name: $2\$/a\    engine: $3" "$1"`,
+			inventory, advice[1], advice[2])
+		result = s.Sh(t, line(command))
+	}
+	return result
+}
+
 func (s *scene) stopApache(t *testing.T, h *testbed.Host) {
 	t.Helper()
-	if result := s.Sh(t, line("stop --yes --only "+h.Name)); strings.Contains(result.All(), unmanaged) {
+	if result := s.shCorrecting(t, "stop --yes --only "+h.Name); strings.Contains(result.All(), unmanaged) {
 		harness.Exec(t, h, "/etc/init.d/zookeeper stop")
 	}
 	fixture.Eventually(t, "the end of the server of "+h.Name, func() error {
@@ -248,7 +273,7 @@ func (s *scene) stopApache(t *testing.T, h *testbed.Host) {
 // startApache runs start or restart for a host, and reports whether that worked.
 func (s *scene) startApache(t *testing.T, command string, h *testbed.Host) bool {
 	t.Helper()
-	if result := s.Sh(t, line(command+" --yes --only "+h.Name)); !strings.Contains(result.All(), unmanaged) {
+	if result := s.shCorrecting(t, command+" --yes --only "+h.Name); !strings.Contains(result.All(), unmanaged) {
 		return result.Code == 0
 	}
 	harness.Exec(t, h, "/etc/init.d/zookeeper restart")

@@ -67,7 +67,8 @@ func checkEngine(v inventory.Server, apache bool) error {
 		has = "the server of Apache ZooKeeper"
 	}
 	return &problem.Problem{Err: fmt.Errorf("%w: it says engine: %s, but %s has %s", ErrOtherEngine, spec.EngineOf(!apache), v.Name, has),
-		Do: fmt.Sprintf("if zkctl migrate was interrupted, repeat it; else set engine: %s for that host. Only zkctl migrate changes the server of a host", spec.EngineOf(apache))}
+		Do: fmt.Sprintf("if zkctl migrate was interrupted, repeat it. If it was not, or if migrate asks for this command first, "+
+			"set engine: %s for that host. Only zkctl migrate changes the server of a host", spec.EngineOf(apache))}
 }
 
 // HasApache reports whether the host has Apache's server in the place of this one.
