@@ -104,6 +104,10 @@ func (mg *Migrator) backSteps() []ops.Step {
 		{Name: spec.OldServerStep, Plan: mg.after(mg.retire(disable.Untouched))},
 		{Name: spec.MigrationStep, Plan: mg.after(setup.RemoveMigration)},
 		{Name: spec.TrialStep, Plan: mg.after(service.Trial)},
+		{Name: spec.PurgeStep, Plan: mg.withoutTurn(service.Purge)},
+		{Name: spec.BackupStep, Plan: mg.withoutTurn(service.Backup)},
+		{Name: spec.SystemdStep, Plan: mg.withoutTurn(service.ReloadSchedules)},
+		{Name: spec.TrialStep, Plan: mg.withoutTurn(service.Trial)},
 	}
 }
 
@@ -127,6 +131,26 @@ func (mg *Migrator) after(do ops.ServerStep) func(*ops.Planner) {
 			p.Out.Changes[i].Server, p.Out.Changes[i].Late = v.Name, true
 		}
 	})
+}
+
+// withoutTurn returns a step for the chosen servers that are Apache's already. An interrupted run can leave the program on their
+// hosts without a record, or a schedule without its trial.
+func (mg *Migrator) withoutTurn(do ops.ServerStep) func(*ops.Planner) {
+	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
+		one := mg.Servers[v.Name]
+		if v.Engine = mg.To; one.Action == migrate.Nothing && one.State.Engine == mg.To && p.Hosts.Chosen(v) && canSchedule(p.Machine, v) {
+			do(p, v)
+		}
+	})
+}
+
+// canSchedule reports whether a host has the program, and an installation of Apache ZooKeeper that can be read. A broken one must not
+// keep the other servers from going back.
+func canSchedule(m *gather.Machine, v inventory.Server) bool {
+	return m.AnyExists(v.Paths.Binary) && m.Try(func() {
+		_, err := gather.ForApachePurge(m.StoppedApache(v), v)
+		m.Fail(err)
+	}) == nil
 }
 
 // once makes a step of a machine into one that only the first of its servers has.

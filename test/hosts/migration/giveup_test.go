@@ -1,0 +1,37 @@
+package migration
+
+import (
+	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/sample"
+)
+
+// A migration that fails early leaves the program on a host, and no record. The way back must still leave the host as the inventory
+// describes it.
+func TestGivingUpBeforeTheRecord(t *testing.T) {
+	sample.Omit(t)
+	for name, o := range map[string]apachebed.Options{
+		"cron":    {Layout: apachebed.Debian, Servers: 1, Plain: true},
+		"systemd": {Layout: apachebed.Debian, Servers: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			j := startJourney(t, o, `printf '#!/bin/sh\necho no accounts today >&2; exit 1\n' >/usr/sbin/useradd`)
+			j.adopt()
+			j.expect(0, "migrate --back --yes", "nothing to do") // the host has no program that could purge
+			j.expect(1, "migrate --yes", "no accounts today")
+			j.everywhere("test -x /usr/local/bin/zkctl; test ! -e /etc/zkctl/migration.json")
+
+			j.everywhere("mv /etc/zookeeper/conf/zoo.cfg /root")
+			j.expect(0, "migrate --back --dry-run") // a server that needs no turn must not block the way back
+			j.everywhere("mv /root/zoo.cfg /etc/zookeeper/conf")
+
+			j.expect(0, "migrate --back --yes", "try the purge")
+			j.runsOn(j.Servers, oldServer)
+			testutil.Lacks(t, j.sh("zkctl doctor -i hosts.yaml || test $? = 3"), "purge-not-scheduled")
+			j.expect(0, "plan", "nothing to do")
+			j.expect(0, "migrate --back --yes", "nothing to do")
+		})
+	}
+}
