@@ -1,4 +1,4 @@
-// Package promises has operations at the places where features meet. A case only says what the operator does. All checks
+// Package promises has operations at the places where features meet. A case only says what the operator does. Nearly all checks
 // are those of test/internal/fixture.
 package promises
 
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
@@ -81,10 +82,11 @@ hosts: [{name: zk1, address: 10.77.0.11}, {name: zk2, address: 10.77.0.12}, {nam
 	}
 }
 
-// The priority makes the new server the next leader.
+// The priority makes the new server the next leader. Each new server joins before the restarts, so these keep the quorum. The others must
+// dial a server with a lower id back, at an address that they do not know yet.
 func TestReplaceOntoAnotherAddress(t *testing.T) {
 	sample.Omit(t)
-	f := fixture.Boot(t, testbed.Options{Hosts: 4, NoSync: true}).Case(t)
+	f := fixture.Boot(t, testbed.Options{Hosts: 5, NoSync: true}).Case(t)
 	f.Write(t, "hosts.yaml", `ssh: {user: root}
 hosts:
   - {name: zk1, address: 10.77.0.11}
@@ -94,6 +96,8 @@ hosts:
 	f.OK(t, "install", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "leader", "move", "zk1", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "replace", "zk3", "--address", "10.77.0.14", "-i", "hosts.yaml", "--yes")
+	f.OK(t, "replace", "zk1", "--address", "10.77.0.15", "-i", "hosts.yaml", "--yes")
+	testutil.Lacks(t, f.OK(t, "events", "--since", "1h", "-i", "hosts.yaml").Stdout, "no quorum")
 }
 
 // Since 3.5, Apache ZooKeeper answers only srvr unless its configuration says otherwise.

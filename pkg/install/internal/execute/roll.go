@@ -72,7 +72,8 @@ func (r *Roller) newRun(ctx context.Context, job spec.Intent, stage plan.Stage) 
 	run.Undone = func(server, what string) { r.record(server, func(res *HostResult) { res.undone(what) }) }
 	if slices.ContainsFunc(stage.Turns, func(t plan.Turn) bool { return isSingle(t) && !t.KeepsMembers }) {
 		if run.Readdressed = r.Prober.Readdressed(ctx); r.State.Auth != nil { // they too must wait for the new member list
-			run.Readdressed = append(run.Readdressed, r.State.Auth.Strangers...)
+			run.Strangers = r.State.Auth.Strangers
+			run.Readdressed = append(run.Readdressed, run.Strangers...)
 		}
 	}
 	first := lists.Filter(stage.Starts(), func(st plan.Start) bool { return !st.Restart && !st.Do.Server.Apache.IsSet() }) // those have no record

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
@@ -81,6 +82,42 @@ func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.S
 	return nil
 }
 
+// awaitJoining gives new and readdressed voters time to join, if the others have no quorum without them during a turn. The turn
+// follows even if they do not join, because they may need it.
+//
+// A restart in the middle of their copy would waste it. The leader would also notice the lost quorum late, and a server that restarts
+// in place could not hold its clients until the election ends.
+func (r *Roll) awaitJoining(ctx context.Context, t *Turn, all []*Turn, statuses []fourletter.Status) {
+	leader := Leader(r.Servers, statuses)
+	joining := lists.Filter(r.Servers, func(v inventory.Server) bool {
+		started := (hasTurn(all, v.Name) || slices.Contains(r.Readdressed, v.Name)) && !hasTurn(r.pending, v.Name)
+		refused := slices.Contains(r.Strangers, v.Name) && hasTurn(r.pending, leader)
+		return started && !refused && r.statusOf(v.Name, statuses).State == fourletter.NotServing
+	})
+	quorumWith := func(more ...inventory.Server) bool {
+		return r.Votes.Quorum(VoterIDs(r.Servers), func(id int) bool {
+			at := r.index(id)
+			return !slices.Contains(t.names(), r.Servers[at].Name) && (serves(statuses[at]) || slices.Contains(VoterIDs(more), id))
+		})
+	}
+	if !t.Runs || leader == "" || quorumWith() || !quorumWith(joining...) {
+		return
+	}
+	began, names := time.Now(), humanize.List(lists.Map(joining, func(v inventory.Server) string { return v.Name }))
+	_ = r.Ensemble.Wait(ctx, r.Timeout, t.Servers[0].Name, "wait for "+names+" before the restart", func() (string, bool) {
+		statuses = r.Ensemble.Statuses(ctx)
+		if r.statusOf(leader, statuses).Followers >= int64(lists.Count(statuses, serves)) { // one of its learners does not serve
+			return "the leader sends its data", quorumWith()
+		}
+		return "not connected to the leader yet", quorumWith() || time.Since(began) >= joinPatience
+	})
+}
+
+// hasTurn reports whether one of the turns is that of a server.
+func hasTurn(turns []*Turn, server string) bool {
+	return slices.ContainsFunc(turns, func(t *Turn) bool { return slices.Contains(t.names(), server) })
+}
+
 // lackWithout says why the voters that are up are no quorum without the given ones, in either member list. It returns "" if they
 // are. A list in which they can never be one does not count.
 func (r *Roll) lackWithout(statuses []fourletter.Status, up func(fourletter.Status) bool, servers ...string) string {
@@ -101,16 +138,14 @@ func (r *Roll) lackWithout(statuses []fourletter.Status, up func(fourletter.Stat
 // leaderVoters returns the ids of the voters in the leader's member list, if that is known to differ from the new one: while
 // the leader and a voter that becomes an observer have yet to restart. A leader "" is unknown.
 func (r *Roll) leaderVoters(leader string) []int {
+	if leader != "" && !hasTurn(r.pending, leader) {
+		return nil
+	}
 	var voters []int
-	restarted := leader != ""
 	for _, t := range r.pending {
 		if t.Demoted != nil {
 			voters = t.Demoted
 		}
-		restarted = restarted && !slices.Contains(t.names(), leader)
-	}
-	if restarted {
-		return nil
 	}
 	return voters
 }

@@ -34,9 +34,10 @@ type Roll struct {
 	Base     []inventory.Server // participants of the running ensemble, without new ones
 	Votes    majority.Votes     // of the running ensemble
 
-	// Readdressed has the names of servers that the others know at a former address. They cannot serve until the others have
-	// restarted.
-	Readdressed  []string
+	// Readdressed has the names of servers that the others know at a former address. They may be unable to serve until the others
+	// have restarted. Strangers are those of them that the leader refuses until it has restarted.
+	Readdressed, Strangers []string
+
 	MayInterrupt bool          // restarts do not wait for a quorum of the others
 	Parallel     int           // number of servers to start at the same time; at least 1
 	Timeout      time.Duration // how long to wait for servers to serve
@@ -197,6 +198,7 @@ func (r *Roll) Take(ctx context.Context, turns []*Turn) {
 		t := r.pending[at]
 		err := r.awaitOthers(ctx, t, statuses)
 		if err == nil {
+			r.awaitJoining(ctx, t, turns, statuses)
 			r.watch = r.newWatch(t, statuses)
 			err = t.take(ctx, r.watch)
 		}

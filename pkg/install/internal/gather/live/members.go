@@ -139,7 +139,7 @@ func MovedSince(conf string, asked inventory.Server, servers []inventory.Server)
 }
 
 // Readdressed returns the names of the servers that got another address and that the running servers know at the former
-// one. Such a server cannot serve until the others have restarted with its new address. The running servers are asked for
+// one. Such a server may be unable to serve until the others have restarted with its new address. The running servers are asked for
 // their lists, because the files on their hosts may be newer.
 func (pr *Prober) Readdressed(ctx context.Context) []string {
 	if slices.ContainsFunc(pr.Hosts.Servers, spec.Reconfigures) {
