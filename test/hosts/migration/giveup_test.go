@@ -5,6 +5,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -34,4 +35,23 @@ func TestGivingUpBeforeTheRecord(t *testing.T) {
 			j.expect(0, "migrate --back --yes", "nothing to do")
 		})
 	}
+}
+
+// The host that ended the migration cannot take its schedule. The server that was replaced must go back nevertheless.
+func TestGivingUpBesideAFaultyHost(t *testing.T) {
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Plain: true}, "")
+	j.adopt()
+	j.expect(0, "migrate --yes --only h1")
+	harness.Exec(t, j.Servers[1], `printf '#!/bin/sh\necho no accounts today >&2; exit 1\n' >/usr/sbin/useradd`)
+	j.expect(1, "migrate --yes --only h2", "no accounts today")
+
+	harness.Exec(t, j.Servers[1], "mount -o bind,ro /etc/cron.d /etc/cron.d")
+	j.expect(1, "migrate --back --yes", "/etc/cron.d")
+	j.runsOn(j.Servers, oldServer)
+
+	harness.Exec(t, j.Servers[1], "umount /etc/cron.d")
+	j.expect(0, "migrate --back --yes", "try the purge")
+	j.expect(0, "migrate --back --yes", "nothing to do")
+	j.Healthy(t, inventory)
 }

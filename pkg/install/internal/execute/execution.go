@@ -107,7 +107,7 @@ func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResul
 		if err := ex.Recording(ctx, ex.ImpactOf(pl.Job), results, func() error { return do(ex, results) }); err != nil {
 			return err
 		}
-		return ex.tryJobs(ctx, pl, results)
+		return ex.changeLast(ctx, pl, results)
 	})
 	return results, err
 }
@@ -117,19 +117,20 @@ type trialError struct{ error }
 
 func (e trialError) Unwrap() error { return e.error }
 
-// tryJobs makes the trials of a plan on all machines in parallel.
-func (ex *Execution) tryJobs(ctx context.Context, pl plan.Plan, results []HostResult) error {
+// changeLast makes the last changes of a plan, such as its trials, on all machines in parallel. A machine goes on only after a failed trial.
+func (ex *Execution) changeLast(ctx context.Context, pl plan.Plan, results []HostResult) error {
 	at := func(m *gather.Machine) int { return slices.Index(ex.Hosts.Machines, m) }
-	trials := func(m *gather.Machine) []plan.Change {
-		return lists.Filter(pl.Hosts()[at(m)].Changes, func(c plan.Change) bool { return c.Kind == plan.TriesJobs })
+	last := func(m *gather.Machine) []plan.Change {
+		return lists.Filter(pl.Hosts()[at(m)].Changes, func(c plan.Change) bool { return c.Last })
 	}
-	machines := lists.Filter(ex.Hosts.Machines, func(m *gather.Machine) bool { return len(trials(m)) > 0 })
+	machines := lists.Filter(ex.Hosts.Machines, func(m *gather.Machine) bool { return len(last(m)) > 0 })
 	err := ex.Hosts.Each(ctx, machines, func(ctx context.Context, m *gather.Machine) error {
-		for _, c := range trials(m) {
-			if err := ex.ChangeOne(ctx, m, c); err != nil {
-				Fail(&results[at(m)], err)
-			} else {
+		for _, c := range last(m) {
+			err := ex.ChangeOne(ctx, m, c)
+			if err == nil {
 				Done(&results[at(m)], c.What)
+			} else if Fail(&results[at(m)], err); c.Kind != plan.TriesJobs {
+				break
 			}
 		}
 		return nil

@@ -123,6 +123,7 @@ type Change struct {
 	Target  string // the path or the name that Kind applies to
 	Apply   action.Action
 	Late    bool          // it is made in the turn of its server: see [Update]
+	Last    bool          // a late change that is made after all turns instead, so that its failure keeps no server from its turn
 	Alone   bool          // a late change that needs no restart: see [execute.Roller.renewInTurn]
 	Prepare action.Action // the part of a late change that is made before the first turn; may be nil
 }
@@ -143,7 +144,7 @@ const (
 	EditsCrontab
 	RestartsTimer // which also lets systemd read the units again
 	ReloadsUnits
-	TriesJobs   // a late change that is made after all others, and outside of the turns
+	TriesJobs   // it is made last
 	RunsCommand // this and the next are late changes that the actions of a turn make
 	Reboots
 )

@@ -74,7 +74,7 @@ func (mg *Migration) Turns(v inventory.Server, todo migrate.Action, record migra
 			for _, st := range starts {
 				r.Done(v.Name, st.What())
 			}
-			for _, c := range lists.Filter(changes, func(c plan.Change) bool { return c.Late && c.Server == v.Name && c.Kind != plan.TriesJobs }) {
+			for _, c := range lists.Filter(changes, func(c plan.Change) bool { return c.Late && c.Server == v.Name && !c.Last }) {
 				if c.Apply != nil {
 					if err := r.Make(c)(ctx, m); err != nil {
 						return err

@@ -134,12 +134,16 @@ func (mg *Migrator) after(do ops.ServerStep) func(*ops.Planner) {
 }
 
 // withoutTurn returns a step for the chosen servers that are Apache's already. An interrupted run can leave the program on their
-// hosts without a record, or a schedule without its trial.
+// hosts without a record, or a schedule without its trial. Its changes are made last, because a fault there, such as a full disk,
+// must not keep the other servers from going back.
 func (mg *Migrator) withoutTurn(do ops.ServerStep) func(*ops.Planner) {
 	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
-		one := mg.Servers[v.Name]
+		one, first := mg.Servers[v.Name], len(p.Out.Changes)
 		if v.Engine = mg.To; one.Action == migrate.Nothing && one.State.Engine == mg.To && p.Hosts.Chosen(v) && canSchedule(p.Machine, v) {
 			do(p, v)
+		}
+		for i := first; i < len(p.Out.Changes); i++ {
+			p.Out.Changes[i].Late, p.Out.Changes[i].Last = true, true
 		}
 	})
 }

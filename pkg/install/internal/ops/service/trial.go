@@ -31,7 +31,8 @@ func Trial(p *ops.Planner, v inventory.Server) {
 	}
 	p.Out.Files = append(p.Out.Files, spec.UntriedFile(v))
 	what := humanize.List(lists.Map(jobs, func(j driver.Job) string { return j.What }))
-	p.Add(v.Name, "at the end, try "+what+" of "+v.Name+" (a trial changes no data)", action.TryJobs(v, jobs)).Is(plan.TriesJobs, "").Late = true
+	trial := p.Add(v.Name, "at the end, try "+what+" of "+v.Name+" (a trial changes no data)", action.TryJobs(v, jobs)).Is(plan.TriesJobs, "")
+	trial.Late, trial.Last = true, true
 }
 
 // RemoveTrial plans to forget that the jobs of a server have not passed their trial.
