@@ -229,6 +229,22 @@ func (s *scene) repeatedElections(t *testing.T, output string, planned int) int6
 	return 1
 }
 
+// electsInRestart matches the log of a follower that has lost its leader after its restart in place had begun. A leader logs its handover first.
+var electsInRestart = regexp.MustCompile(`msg="restarting in place"\n(?:.*msg="link ended".*\n)*.* role=looking `)
+
+// overlappingElections returns 1 if the fault has taken the leader during the restart of a follower, and else 0. That follower first helps
+// to elect a new leader, which then has no quorum until the restart is over.
+func (s *scene) overlappingElections(t *testing.T) int64 {
+	t.Helper()
+	for _, h := range s.Servers {
+		if electsInRestart.MatchString(harness.Exec(t, h, "cat /var/log/zkctl/zookeeper.log 2>/dev/null; :")) {
+			t.Logf("%s lost its leader during its restart in place", h.Name)
+			return 1
+		}
+	}
+	return 0
+}
+
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
@@ -367,6 +383,9 @@ func (s *scene) judge(t *testing.T, before int64, f fault) {
 	if s.engine != "" && f.name == diskFull {
 		t.Logf("the epoch went from %d to %d", before, now.Epoch())
 		elections = s.leadersAfter(t, before)
+	}
+	if elections > most && f.elections > 0 {
+		most += s.overlappingElections(t)
 	}
 	if elections > most {
 		t.Errorf("%d elections, but the operation needs %d and the fault %d", elections, s.elects, f.elections)
