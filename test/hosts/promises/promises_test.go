@@ -110,3 +110,13 @@ func TestMigrateDefaultWhitelist(t *testing.T) {
 	b.OK(t, "migrate", "-i", "hosts.yaml", "--yes")
 	b.Expect(t, 0, "zkctl 4lw mntr -i hosts.yaml", "zk_version") // through SSH
 }
+
+// The last server of Apache ZooKeeper has a port for JMX, which the others no longer have.
+func TestStartTheLastApacheServer(t *testing.T) {
+	sample.Omit(t)
+	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Tarball34})
+	b.Expect(t, 0, "zkctl adopt h1 >hosts.yaml")
+	b.OK(t, "migrate", "--only", "h1", "--only", "h2", "-i", "hosts.yaml", "--yes")
+	b.OK(t, "stop", "--only", "h3", "-i", "hosts.yaml", "--yes")
+	b.OK(t, "start", "--only", "h3", "-i", "hosts.yaml")
+}
