@@ -127,7 +127,7 @@ func hostSuites() []suite {
 			packages: []string{"test/hosts/promises/...", "test/internal/..."}},
 		{name: "vm", tier: all, load: heavy, time: 35 * minute, about: append(slices.Clone(installer), "pkg/server/storage", "pkg/server/session"),
 			packages: []string{"test/hosts/vm"}, before: "bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs",
-			flags: []string{"-vm", "-vm.cuts=${CUTS}", "-vm.emulate=${EMULATE}"}, variables: []string{"CUTS=20", "EMULATE=0"}},
+			flags: []string{"-vm", "-vm.cuts=${CUTS}"}, variables: []string{"CUTS=20"}},
 	}
 }
 

@@ -32,7 +32,8 @@ const (
 	patience  = 10 * time.Minute // the processor may be emulated
 )
 
-var emulate = flag.Bool("vm.emulate", false, "do not try KVM; nested in another virtual machine, it may start and never boot")
+// EMULATE changes no case of the suite. It is therefore no variable in the table of suites, where it would keep a pass from being recorded.
+var emulate = flag.Bool("vm.emulate", os.Getenv("EMULATE") == "1", "do not try KVM; nested in another virtual machine, it may start and never boot")
 
 var eventually = testutil.Waiter{Limit: patience, Pause: 200 * time.Millisecond}
 
