@@ -82,7 +82,7 @@ func TestServerCertificate(t *testing.T) {
 		}
 	}
 	testutil.WantEntries(t, dir, 2)
-	if public, err := os.ReadFile(filepath.Join(dir, ServerCertFile)); err != nil || strings.Contains(string(public), "KEY") {
+	if public, err := os.ReadFile(filepath.Join(dir, ServerCertFile)); err != nil || strings.Contains(string(public), " KEY-----") {
 		t.Errorf("%s: %s, %v", ServerCertFile, public, err)
 	}
 	if now := cert.NotBefore; Due(cert, now.Add(240*24*time.Hour)) || !Due(cert, now.Add(245*24*time.Hour)) {
