@@ -17,6 +17,9 @@ import (
 const (
 	sessionTimeout = 15 * time.Second
 	year           = 365 * 24 * time.Hour
+
+	// The logs are in the guest's memory, which has room for 64 MiB of each. At this pace, they grow by about 16 MB a minute.
+	writePause = 50 * time.Millisecond
 )
 
 const ensembleOfThree = serve + `for id in 1 2 3; do
@@ -39,7 +42,7 @@ func TestClockSteps(t *testing.T) {
 		gozk.Create(t, idle[i], fmt.Sprint("/idle", i), "", zk.FlagEphemeral)
 	}
 	for i := range 3 {
-		writers = append(writers, startWriter(t, g.clientConfig(2181+i, sessionTimeout), fmt.Sprint("/w", i)))
+		writers = append(writers, startWriter(t, g.clientConfig(2181+i, sessionTimeout), fmt.Sprint("/w", i), writePause))
 	}
 	epoch := statOf(t, idle[0], "/idle0").Czxid >> 32
 

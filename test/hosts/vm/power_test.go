@@ -98,7 +98,7 @@ func (p *powered) cutUnderWrites(t *testing.T) {
 		goals[s] = acked(s.writers...) + 50 + rand.IntN(100)
 		p.connect(t, patient, s.port).Close() // it waits for the boot
 		for range 6 {
-			w := startWriter(t, p.clientConfig(s.port, patient.Timeout), fmt.Sprint("/w", len(s.writers)))
+			w := startWriter(t, p.clientConfig(s.port, patient.Timeout), fmt.Sprint("/w", len(s.writers)), 0)
 			s.writers, running = append(s.writers, w), append(running, w)
 		}
 	}

@@ -45,10 +45,10 @@ func (g *guest) clientConfig(port int, timeout time.Duration) client.Config {
 	return client.Config{Servers: []string{fmt.Sprint(guestAddr, ":", port)}, Timeout: timeout, Dial: g.ctl.Dial}
 }
 
-// startWriter starts a writer at full speed.
-func startWriter(t *testing.T, cfg client.Config, root string) *writer {
+// startWriter starts a writer that waits for pause after each znode.
+func startWriter(t *testing.T, cfg client.Config, root string, pause time.Duration) *writer {
 	w, previous := new(writer), ""
-	w.Writer = hostclient.NewWriter(hostclient.Options{Client: cfg, Root: root, Steady: true, Value: value,
+	w.Writer = hostclient.NewWriter(hostclient.Options{Client: cfg, Root: root, Pause: pause, Steady: true, Value: value,
 		Then: func(ctx context.Context, c *client.Client, write hostclient.Write) (err error) {
 			if previous != "" {
 				if _, err = c.Multi(ctx, client.SetOp(previous, nil, 0), client.SetOp(root, nil, w.emptied.Load())); err == nil {
