@@ -19,8 +19,9 @@ import (
 )
 
 // refusalScript prints the last line in the log $1 about a client whose login or certificate was refused. The whitelist may hide
-// the counters, and they have no reason.
-const refusalScript = `tail -c 4000000 "$1" 2>/dev/null | grep -aE 'SASL authentication failed|connection closed.* client=.* why="(SASL|auth with scheme|TLS handshake: .*(tls:|x509:|certificate))' | tail -n 1`
+// the counters, and they have no reason. Only the message at the start of a line counts: the same words appear in the errors of
+// connections between servers, for example if the other server stops during the login.
+const refusalScript = `tail -c 4000000 "$1" 2>/dev/null | grep -aE '^[^"]* msg="(SASL authentication failed|connection closed"[^"]* client=[^ ]* why="(SASL|auth with scheme|TLS handshake: .*(tls:|x509:|certificate)))' | tail -n 1`
 
 // noteClients reads what the checks of the clients compare with.
 func (mg *Migration) noteClients(ctx context.Context) (err error) {
