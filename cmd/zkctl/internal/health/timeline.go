@@ -53,6 +53,9 @@ type ServerRecord struct {
 // electionTime is how long after the new leader the followers may begin to follow it, as part of the same election.
 const electionTime = 30 * time.Second
 
+// stopTime is how soon a leader must stop after a hand-over for that stop to count as its reason. The record has no other sign.
+const stopTime = 5 * time.Second
+
 // timeline merges the records of all servers and of the operators' commands.
 type timeline struct {
 	servers []ServerRecord
@@ -229,27 +232,28 @@ func (t *timeline) cause(first leaderEvent, group []leaderEvent) (former, cause 
 
 // end returns why a leader ceased to lead when the others lost it, by its own record. next is when the next one led.
 func (t *timeline) end(s ServerRecord, lost events.Event, next time.Time) string {
-	left := ""
-	for _, e := range s.since(lost) {
+	own, stopped := s.since(lost), s.Name+", the leader, was stopped: "
+	for i, e := range own {
 		switch {
 		case e.Kind == events.Stop && e.Time.Before(next.Add(electionTime)):
-			return fmt.Sprintf("%s, the leader, was stopped: %s", s.Name, e.Cause)
+			return stopped + e.Cause
 		case e.Kind == events.NoLeader && eventtext.ReasonOf(lost) == eventtext.LostContact: // it only noticed that they had left
 			return ""
 		case e.Kind == events.NoLeader && e.Epoch == lost.Epoch:
-			left = fmt.Sprintf("%s stopped leading: %s", s.Name, e.Cause)
-			if eventtext.ReasonOf(e) != eventtext.HandedOver { // a server that is stopped hands over first
-				return left
+			stop := lists.First(own[i:], func(o events.Event) bool { return o.Kind == events.Stop && o.Time.Sub(e.Time) < stopTime })
+			if stop.Kind == events.Stop && eventtext.ReasonOf(e) == eventtext.HandedOver { // a server that is stopped hands over first
+				return stopped + stop.Cause
 			}
+			return fmt.Sprintf("%s stopped leading: %s", s.Name, e.Cause)
 		case eventtext.ReasonOf(e) == eventtext.Crashed:
 			return s.Name + ", the leader, was killed or crashed"
 		case eventtext.ReasonOf(e) == eventtext.Rebooted:
 			return "the host of " + s.Name + ", the leader, was restarted, or lost power"
-		case e.Kind == events.Start, e.Kind == events.Stop:
-			return left
+		case e.Kind == events.Start, e.Kind == events.Stop, e.Epoch > lost.Epoch: // what follows has happened to a follower
+			return ""
 		}
 	}
-	return left
+	return ""
 }
 
 // since returns what a leader recorded after it began to lead. If that event is not known, it returns what it recorded from
