@@ -255,7 +255,6 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 		if i == hit {
 			s.interrupt(t, command, f, r)
 			harness.Repair(t, s.Testbed)
-			s.awaitCutOffWriter(t, f)
 			command = cmp.Or(s.instead, command)
 		}
 		if i == hit && s.over(t, command) {
@@ -287,15 +286,6 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 	}
 	if f.name == diskFull { // a server without disk space stops
 		s.Expect(t, 0, line("start"))
-	}
-}
-
-// awaitCutOffWriter waits for the writer if the fault may have cut off the only server. That server expires the writer's session, and
-// doctor reports it when the writer returns. If that happened during the next command, the command would get the blame.
-func (s *scene) awaitCutOffWriter(t *testing.T, f fault) {
-	t.Helper()
-	if s.alone && f.name == hostCut && s.WithRole(s.Status(t, inventory), "standalone") != nil {
-		s.writer.Progress(t)
 	}
 }
 

@@ -19,7 +19,6 @@ type operation struct {
 	silent  int                      // how many changes of its plan are reported only as a part of a restart
 	elects  int64                    // how many new leaders the operation needs
 	secures bool                     // clients need a login afterwards
-	alone   bool                     // at its beginning or end, the ensemble has only one server
 	usual   string                   // the fault with which it always runs; "" if there is none
 	engine  string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
 	instead string                   // the command that follows the interruption; "" if it is the same one
@@ -65,10 +64,10 @@ func operations() []operation {
 		return commands
 	}
 	return []operation{
-		{name: "grow from 1 to 3", from: members{voters: one}, to: to(members{voters: three}), run: install, elects: 1, alone: true, usual: operatorDies},
+		{name: "grow from 1 to 3", from: members{voters: one}, to: to(members{voters: three}), run: install, elects: 1, usual: operatorDies},
 		{name: "grow from 3 to 5", from: members{voters: three}, to: to(members{voters: five}), run: install, elects: 1},
 		{name: "shrink from 5 to 3", from: members{voters: five}, to: keep(3), run: install, elects: 1},
-		{name: "shrink from 3 to 1", from: members{voters: three}, run: followers, elects: 2, alone: true},
+		{name: "shrink from 3 to 1", from: members{voters: three}, run: followers, elects: 2},
 		{name: "observer to voter", from: members{voters: three, observers: []int{4}}, to: to(members{voters: four}), run: install, elects: 1},
 		// The fourth voter mostly leads. Its successor needs all three others; if one misses the handover, as on a busy machine,
 		// there is an election as well.
