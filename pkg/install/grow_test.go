@@ -178,12 +178,13 @@ func TestGrowthInterrupted(t *testing.T) {
 	}
 	// The cut is when the starts of the new servers were recorded but not made, or when they have started: after the zoo.cfg
 	// of the first server was written, after it stopped, or after its record was written. With reboot, it then starts by itself,
-	// and the servers in down stop later.
+	// and the servers in down stop later. With changed, the next run has another setting, so it restarts the new servers too.
 	for name, tc := range map[string]struct {
-		cut    int
-		reboot bool
-		down   []string
-		config string
+		cut     int
+		reboot  bool
+		down    []string
+		config  string
+		changed bool
 	}{
 		"starts recorded":       {cut: 2},
 		"zoo.cfg written":       {cut: 5},
@@ -194,6 +195,8 @@ func TestGrowthInterrupted(t *testing.T) {
 		"rebooted and all down": {cut: 5, reboot: true, down: []string{"zk1", "zk2", "zk3"}},
 		"only member runs":      {cut: 5, config: neverStandalone},
 		"only member stopped":   {cut: 5, config: neverStandalone, down: []string{"zk1"}},
+		"setting changed":       {cut: 5, changed: true},
+		"only member changed":   {cut: 5, config: neverStandalone, changed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			sample.Case(t, t.Name() == "TestGrowthInterrupted/rebooted")
@@ -233,6 +236,9 @@ func TestGrowthInterrupted(t *testing.T) {
 					must(t, createZnode(t, serverOf(t, three, "zk2"), "/later"))
 					written = append(written, "/later")
 				}
+			}
+			if tc.changed {
+				three = localInventory(t, dir, 3, ports, tc.config+"  snapCount: 20000\n")
 			}
 			install(t, three, nil)
 			for _, v := range session(t, three, nil).Servers() {

@@ -56,7 +56,7 @@ func (r *Roll) needsOthers(t *Turn, statuses []fourletter.Status) bool {
 	// run was interrupted.
 	alone := r.statusOf(t.Servers[0].Name, statuses).Role == fourletter.ModeStandalone
 	votes := len(VoterIDs(t.Servers)) > 0 || t.Demoted != nil
-	return r.Serves && votes && !r.MayInterrupt && !alone && (len(r.Base) > 2 || len(r.leaderVoters("")) > 2)
+	return r.Serves && votes && !r.MayInterrupt && !alone && !t.early && (len(r.Base) > 2 || len(r.leaderVoters("")) > 2)
 }
 
 // awaitOthers waits until the participants outside a turn are a quorum and serve. If the leader still uses the former member list,

@@ -60,6 +60,8 @@ type Turn struct {
 	Empty      bool  // its server has no data, and must copy the ensemble's before it can vote
 	Standalone bool  // the last start of its server was without an ensemble
 	Demoted    []int // the voters in the zoo.cfg of its server, if that is one of them and becomes an observer
+
+	early bool // its server cannot serve before a later turn: see [Roll.precedesStandalone]
 }
 
 // An Order tells when a turn is due.
@@ -168,6 +170,12 @@ func (r *Roll) includesStandalone(turns []*Turn) bool {
 	return len(r.Servers) > 1 && slices.ContainsFunc(turns, func(t *Turn) bool { return t.Standalone })
 }
 
+// precedesStandalone reports whether the server of a turn does not serve, and a standalone server has yet to restart as a member.
+// An interrupted run leaves new servers in this state. Their turns must not wait for a leader, because there is none until then.
+func (r *Roll) precedesStandalone(t *Turn, statuses []fourletter.Status) bool {
+	return !t.Standalone && r.includesStandalone(r.pending) && !serves(r.statusOf(t.Servers[0].Name, statuses))
+}
+
 // Join gives the servers that were just started some time to join, before others restart. It also waits for voters that become
 // observers, because their hosts may just have booted.
 func (r *Roll) Join(ctx context.Context, turns []*Turn) {
@@ -196,6 +204,7 @@ func (r *Roll) Take(ctx context.Context, turns []*Turn) {
 		r.Serves = r.Serves || slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })
 		at := r.next(statuses)
 		t := r.pending[at]
+		t.early = r.precedesStandalone(t, statuses)
 		err := r.awaitOthers(ctx, t, statuses)
 		if err == nil {
 			r.awaitJoining(ctx, t, turns, statuses)

@@ -73,7 +73,7 @@ func (r *Roll) Turn(st *Step, order Order) *Turn {
 	v, forClients := st.Server, st.NewConfig
 	t := &Turn{Servers: []inventory.Server{v}, Order: order, Runs: st.Restart}
 	t.Undo = func(ctx context.Context, cause error) error {
-		return r.failed(ctx, st, cause, r.Serves && order != AtOnce)
+		return r.failed(ctx, st, cause, r.Serves && order != AtOnce && !t.early)
 	}
 	t.Add(Prepare, func(ctx context.Context) error {
 		// A server that shut out its clients before is not the fault of this turn, unless it gets another zoo.cfg.
@@ -95,7 +95,7 @@ func (r *Roll) Turn(st *Step, order Order) *Turn {
 			err = r.admitsClients(ctx, map[bool]string{true: "start", false: "restart"}[order == AtOnce], v, state)
 			forClients = state != fourletter.Serving // its ports may change until then
 		}
-		if err != nil || order == AtOnce || !r.Serves || slices.Contains(r.Readdressed, v.Name) || r.endsQuorum(st) {
+		if err != nil || order == AtOnce || t.early || !r.Serves || slices.Contains(r.Readdressed, v.Name) || r.endsQuorum(st) {
 			return err
 		}
 		return r.ServesAgain(ctx, v, forClients)
