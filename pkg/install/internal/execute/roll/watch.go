@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -15,6 +16,9 @@ import (
 
 // electionPatience is how long no server may serve, although enough of them answer, before that counts as an outage.
 const electionPatience = 10 * time.Second
+
+// staleAfter is the age at which the answer of a server no longer allows the stop of another.
+const staleAfter = time.Second
 
 // A watch looks at the other servers during a turn.
 type watch struct {
@@ -114,13 +118,29 @@ func (w *watch) admit(ctx context.Context) error {
 func (w *watch) awaitQuorum(ctx context.Context) (lack string, err error) {
 	missing := 0
 	err = w.Ensemble.Wait(ctx, w.Timeout, w.servers[0], "wait for a quorum of the others", func() (string, bool) {
-		statuses := w.Ensemble.Statuses(ctx)
+		statuses := w.freshStatuses(ctx)
 		if lack = w.lackWithout(statuses, serves, w.servers...); w.lackWithout(statuses, answers, w.servers...) != "" {
 			missing++
 		}
 		return lack, lack == "" || missing > 1 || w.err() != nil
 	})
 	return lack, err
+}
+
+// freshStatuses asks all servers. A silent one delays the result, and a server that has answered may fail in that time. So after a
+// delay, those that serve are asked again.
+func (w *watch) freshStatuses(ctx context.Context) []fourletter.Status {
+	began := time.Now()
+	statuses := w.Ensemble.Statuses(ctx)
+	if time.Since(began) < staleAfter {
+		return statuses
+	}
+	return parallel.Map(w.Servers, func(i int, v inventory.Server) fourletter.Status {
+		if !serves(statuses[i]) {
+			return statuses[i]
+		}
+		return w.Ensemble.Status(ctx, v)
+	})
 }
 
 // needs returns why the ensemble would stop serving without a server of the turn, or "".
