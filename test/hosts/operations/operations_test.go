@@ -137,6 +137,7 @@ type scene struct {
 	steady           bool               // see [members]
 	site             apachebed.Site     // of the servers of Apache ZooKeeper, if there are any
 	leader, follower string             // before the operation
+	victim           string             // the host that the fault has hit, if it hits one
 	writer           *hostclient.Writer // it goes on through the fault and its repair
 	gone             [2]int             // which acknowledged writes the operation gives up: from, and up to
 }
@@ -245,6 +246,21 @@ func (s *scene) overlappingElections(t *testing.T) int64 {
 	return 0
 }
 
+// promotedFollower returns 1 if the fault has taken the leader of an epoch and the follower that the command names has succeeded it, and
+// else 0. The command then has to stop a leader.
+func (s *scene) promotedFollower(t *testing.T, epoch int64) int64 {
+	t.Helper()
+	if !strings.HasSuffix(s.name, " a follower") || s.victim != s.leader {
+		return 0
+	}
+	log := harness.Exec(t, s.Named(t, s.follower), "cat /var/log/zkctl/zookeeper.log 2>/dev/null; :")
+	if !strings.Contains(log, fmt.Sprintf(`msg="serving clients" role=leading epoch=%d `, epoch+1)) {
+		return 0
+	}
+	t.Logf("%s became the leader through the fault", s.follower)
+	return 1
+}
+
 // carryOut runs the commands of the operation, and interrupts and repeats one.
 func (s *scene) carryOut(t *testing.T, f fault) {
 	t.Helper()
@@ -348,6 +364,7 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 func (s *scene) hit(t *testing.T, run *fixture.Cmd, f fault, victim *testbed.Host) int {
 	t.Helper()
 	f.begin(t, s.Fixture, victim)
+	s.victim = victim.Name
 	if f.name == operatorDies {
 		_ = run.Process.Kill() // ssh would wait for the dead host
 	}
@@ -385,7 +402,7 @@ func (s *scene) judge(t *testing.T, before int64, f fault) {
 		elections = s.leadersAfter(t, before)
 	}
 	if elections > most && f.elections > 0 {
-		most += s.overlappingElections(t)
+		most += s.overlappingElections(t) + s.promotedFollower(t, before)
 	}
 	if elections > most {
 		t.Errorf("%d elections, but the operation needs %d and the fault %d", elections, s.elects, f.elections)
