@@ -137,7 +137,7 @@ type scene struct {
 	steady           bool               // see [members]
 	site             apachebed.Site     // of the servers of Apache ZooKeeper, if there are any
 	leader, follower string             // before the operation
-	victim           string             // the host that the fault has hit, if it hits one
+	victim           *testbed.Host      // the host for the fault; may be nil
 	writer           *hostclient.Writer // it goes on through the fault and its repair
 	gone             [2]int             // which acknowledged writes the operation gives up: from, and up to
 }
@@ -250,7 +250,7 @@ func (s *scene) overlappingElections(t *testing.T) int64 {
 // else 0. The command then has to stop a leader.
 func (s *scene) promotedFollower(t *testing.T, epoch int64) int64 {
 	t.Helper()
-	if !strings.HasSuffix(s.name, " a follower") || s.victim != s.leader {
+	if !strings.HasSuffix(s.name, " a follower") || s.victim != s.Named(t, s.leader) {
 		return 0
 	}
 	log := harness.Exec(t, s.Named(t, s.follower), "cat /var/log/zkctl/zookeeper.log 2>/dev/null; :")
@@ -364,7 +364,7 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 func (s *scene) hit(t *testing.T, run *fixture.Cmd, f fault, victim *testbed.Host) int {
 	t.Helper()
 	f.begin(t, s.Fixture, victim)
-	s.victim = victim.Name
+	s.victim = victim
 	if f.name == operatorDies {
 		_ = run.Process.Kill() // ssh would wait for the dead host
 	}
