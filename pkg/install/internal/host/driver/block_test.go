@@ -8,7 +8,7 @@ import (
 )
 
 func FuzzBlocked(f *testing.F) {
-	for _, text := range []string{"", "a=1", "a=1\n", "a=1\r\n", "a=1\\", "a=1\\\n", "peerType=observer\n", "# \xe4\n\n\n"} {
+	for _, text := range []string{"", "a=1", "a=1\n", "a=1\r\n", "a=1\\", "a=1\\\n", "peerType=observer\n", "# \xe4\n\n\n", "\xfe\xff", "\xff\xfe"} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
@@ -18,6 +18,10 @@ func FuzzBlocked(f *testing.F) {
 		blocked := Blocked(text)
 		if !IsBlocked(blocked) || IsBlocked(text) || !bytes.Equal(Blocked(blocked), blocked) || !bytes.Equal(Unblocked(blocked), text) {
 			t.Fatalf("%q is blocked as %q, and unblocked as %q", text, blocked, Unblocked(blocked))
+		}
+		// After this mark, ParseProperties reads the block as UTF-16. Apache ZooKeeper does not, and still sees it.
+		if bytes.HasPrefix(text, []byte("\xfe\xff")) || bytes.HasPrefix(text, []byte("\xff\xfe")) {
+			return
 		}
 		if all, _ := config.ParseProperties(blocked); len(all) == 0 || all[len(all)-1].Value != blockValue {
 			t.Errorf("%q has the properties %v", blocked, all)
