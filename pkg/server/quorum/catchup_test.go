@@ -61,8 +61,12 @@ func lagging(t *testing.T) (e *ensemble, leader *server) {
 	e.start(e.all()...)
 	e.leader()
 	e.write(e.leader(), 20, "common")
-	e.halt(e.servers[1])
-	e.halt(e.servers[4])
+	for _, s := range []*server{e.servers[1], e.servers[4]} {
+		// A server may apply a transaction before it has synced it. One that comes back empty always gets a snapshot.
+		onDisk := func() bool { return s.baseZxid == s.applied || len(s.log) > 0 && s.log[len(s.log)-1].Zxid == s.applied }
+		waitFor(t, "it has synced its log", func() bool { return view(s.memory, onDisk) })
+		e.halt(s)
+	}
 	e.write(e.leader(), 200, "missed")
 	return e, e.leader()
 }
