@@ -28,6 +28,7 @@ func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
 func needsLatency(method string) bool {
 	return slices.Contains([]string{
 		"leader.TestLeaderLatch#testResettingOfLeadershipAfterConcurrentLeadershipChange()",
+		"queue.TestDistributedPriorityQueue#testAdditions()", // the second put must be sent before the consumer hears of the first
 		"shared.TestSharedCount#testDisconnectReconnectEventDoesNotFireValueWatcher()",
 	}, strings.TrimPrefix(method, curatorRecipes))
 }
