@@ -1,15 +1,30 @@
 """kazoo with SASL, then a move to other servers. Argument: host:port,..."""
 import logging
 import sys
+import threading
 import time
 
 from kazoo.client import KazooClient
 from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
+from kazoo.protocol.connection import ConnectionHandler
 from kazoo.security import make_acl
 
 logging.basicConfig(level=logging.INFO, stream=sys.stderr)
 servers = sys.argv[1]
+
+# Apache ZooKeeper 3.8.0 keeps the user's name in one field for all connections (ZOOKEEPER-4839). If two users log in at the same
+# time, it can check one against the password of the other. kazoo logs in by itself on each connection, so its method gets a lock.
+one_login = threading.Lock()
+log_in = ConnectionHandler._authenticate_with_sasl
+
+
+def log_in_alone(*args):
+    with one_login:
+        log_in(*args)
+
+
+ConnectionHandler._authenticate_with_sasl = log_in_alone
 
 
 def connect(user=None, password=None):
