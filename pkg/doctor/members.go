@@ -210,14 +210,18 @@ func compareDigests(a, b fourletter.HashAnswer) (at fourletter.Zxid, same bool) 
 	return 0, false
 }
 
-// TreeNotes names the servers of Apache ZooKeeper that count digest mismatches, and whose trees could not be compared. They
-// also count false alarms.
+// TreeNotes names the servers of Apache ZooKeeper whose counters say that their data may be wrong. These are not findings,
+// because both counters also have false alarms.
 func (f Facts) TreeNotes() (notes []string) {
 	leader := f.leader()
 	for _, s := range f.Servers {
 		n, _ := s.Status.Mntr.Int("digest_mismatches_count")
 		if at, _ := compareDigests(s.Digests, leader.Digests); leader.Name != "" && at == 0 && n > 0 && !s.ours() {
 			notes = append(notes, fmt.Sprintf("%s may have another tree: its digest_mismatches_count is %d; to compare the trees, zkctl needs hash in 4lw.commands.whitelist and 128 writes", s.Name, n))
+		}
+		if failures, _ := s.Status.Mntr.Int("unrecoverable_error_count"); failures > 0 && !s.ours() {
+			notes = append(notes, fmt.Sprintf("%s may lack writes on its disk: its unrecoverable_error_count is %d; before you restart it, "+
+				"check its files as disk-full in docs/reference/findings.md says", s.Name, failures))
 		}
 	}
 	return notes

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
@@ -31,6 +32,26 @@ func TestTrees(t *testing.T) {
 		f.Servers[0].Status.Mntr.Pairs = []fourletter.Pair{{Key: "digest_mismatches_count", Value: c.mismatches}}
 		if a := Assess(f); a.Verdict != c.verdict || len(f.Notes()) != c.notes {
 			t.Errorf("%s: %s, reasons %q, notes %q", name, a.Verdict, a.Reasons, f.Notes())
+		}
+	}
+}
+
+// After a full disk, Apache ZooKeeper 3.8.0 joins again and serves. Only this counter shows that it could not write its log.
+func TestApacheServerAfterAnUnrecoverableError(t *testing.T) {
+	for name, c := range map[string]struct {
+		version, failures string
+		noted             bool
+	}{
+		"no error": {"3.8.0-5a02a05, built on x", "0", false},
+		"an error": {"3.8.0-5a02a05, built on x", "1", true},
+		"zkctl":    {"3.9.3-zkctl-v1", "1", false},
+	} {
+		f := healthy()
+		s := &f.Servers[1]
+		s.Status.Version, s.Status.Mntr.Pairs = c.version, []fourletter.Pair{{Key: "unrecoverable_error_count", Value: c.failures}}
+		notes := f.Notes()
+		if noted := strings.HasPrefix(strings.Join(notes, "\n"), s.Name+" may lack writes on its disk"); noted != c.noted {
+			t.Errorf("%s: the notes are %q", name, notes)
 		}
 	}
 }
