@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -205,12 +206,22 @@ func (s *scene) damageLog(t *testing.T, command string, _ *rand.Rand) {
 	}
 }
 
-var advisedStart = regexp.MustCompile(`try: .*zkctl ((?:re)?start) -i \S+ --only (h\d)`)
+var advisedStart = regexp.MustCompile(`try: (?:.*zkctl )?((?:re)?start) (?:-i \S+ --only )?(h\d)`)
 
 // revive follows the advice of migrate, and "Damaged files" in the manual, for an Apache server that has ended, has stopped
-// logging, or has damaged files. It returns false if the output has no such advice.
+// logging, has damaged files, or delays an election. It returns false if the output has no such advice.
 func (s *scene) revive(t *testing.T, output string) bool {
 	t.Helper()
+	if strings.Contains(output, "migrate: the ensemble does not serve") {
+		// An Apache server with a full disk votes, but cannot store the new epoch. Its leader waits for it until initLimit is over.
+		fixture.Eventually(t, "a leader", func() error {
+			if s.Status(t, inventory).Leader == "" {
+				return errors.New("no server leads")
+			}
+			return nil
+		})
+		return true
+	}
 	advice := advisedStart.FindStringSubmatch(output)
 	if advice == nil {
 		return false

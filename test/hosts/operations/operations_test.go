@@ -282,7 +282,7 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 			}
 		}
 		result := s.Sh(t, line(command))
-		for range 2 { // a server that logs again can still have the damage that the full disk has left
+		for range 3 { // the ensemble gets a leader, the server is started, and it can still have the damage that the full disk has left
 			if result.Code == 1 && (f.name == diskFull || f.name == logDamaged) && s.engine != "" && s.revive(t, result.All()) {
 				result = s.Sh(t, line(command))
 			}
