@@ -34,10 +34,14 @@ type conn struct {
 	// ending is set after the server has refused an unknown operation. Servers of version 3.4 close the connection then, and
 	// a write that is sent meanwhile would be lost without a word. So nothing is sent, and the client connects again.
 	ending bool
+	known  map[proto.Op]bool // the operations that are newer than version 3.4, and that this server has answered
 }
 
 func newConn(c *Client, nc net.Conn) *conn {
-	return &conn{c: c, nc: nc, r: bufio.NewReaderSize(nc, 32<<10), signal: make(chan struct{}, 1), ended: make(chan struct{})}
+	return &conn{
+		c: c, nc: nc, r: bufio.NewReaderSize(nc, 32<<10), signal: make(chan struct{}, 1), ended: make(chan struct{}),
+		known: make(map[proto.Op]bool),
+	}
 }
 
 func (k *conn) wake() {
@@ -92,8 +96,15 @@ func (k *conn) writeAll(interval time.Duration) {
 
 var pingFrame = proto.RequestHeader{Xid: proto.XidPing, Op: proto.OpPing}.Append([]byte{0, 0, 0, 8})
 
-// take moves the queued requests to the pending ones, and appends them to batch. It reports whether to send a ping, which is if
-// quiet is set and there are none.
+// goesAlone reports whether the server may not know the operation of r. An Apache server refuses such a request before it
+// answers earlier ones, and then closes the connection. So no other request may be pending at the same time. The caller holds
+// Client.mu.
+func (k *conn) goesAlone(r *call) bool {
+	return r.op > proto.OpMulti && r.op != proto.OpAuth && !k.known[r.op]
+}
+
+// take moves the queued requests that can be sent to the pending ones, and appends them to batch. It reports whether to send a
+// ping, which is if quiet is set and there are none.
 func (k *conn) take(batch []*call, quiet bool) ([]*call, bool) {
 	k.c.mu.Lock()
 	defer k.c.mu.Unlock()
@@ -101,7 +112,12 @@ func (k *conn) take(batch []*call, quiet bool) ([]*call, bool) {
 	if k.ending {
 		return batch, false
 	}
+	taken := 0
 	for _, r := range k.c.queue {
+		if len(k.pending) > 0 && (k.goesAlone(r) || k.goesAlone(k.pending[0])) {
+			break
+		}
+		taken++
 		r.sent, r.at = true, now
 		switch r.op {
 		case proto.OpAuth:
@@ -122,8 +138,7 @@ func (k *conn) take(batch []*call, quiet bool) ([]*call, bool) {
 		binary.BigEndian.PutUint32(r.frame[8:], uint32(r.op))
 		batch = append(batch, r)
 	}
-	clear(k.c.queue)
-	k.c.queue = k.c.queue[:0]
+	k.c.queue = slices.Delete(k.c.queue, 0, taken)
 	if quiet = quiet && len(batch) == 0; quiet {
 		k.pings = append(k.pings, &call{at: now, abandoned: true, done: make(chan struct{})})
 	}
@@ -221,6 +236,12 @@ func (k *conn) answered(h proto.ReplyHeader, tooLarge error) (r *call, last bool
 	(*list)[0] = nil
 	if *list = (*list)[1:]; len(*list) == 0 {
 		*list = nil
+	}
+	if k.goesAlone(r) {
+		k.known[r.op] = true // after a refusal, the connection is not used again
+	}
+	if len(k.pending) == 0 && len(k.c.queue) > 0 {
+		k.wake()
 	}
 	k.c.heard(r.at)
 	if h.Zxid > 0 && h.Xid != proto.XidAuth { // that answer may overtake events

@@ -139,7 +139,8 @@ func (c *Client) requeue(k *conn) (lost []*call) {
 			again = append(again, r)
 		}
 	}
-	c.queue = append(again, c.queue...)
+	// The next connection will not have the watches that were to be removed.
+	c.queue = slices.DeleteFunc(append(again, c.queue...), func(r *call) bool { return r.op == proto.OpRemoveWatches })
 	return lost
 }
 

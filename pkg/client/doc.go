@@ -17,7 +17,8 @@
 // # Requests
 //
 // All methods can be used by several goroutines at once. Their requests share the connection without waiting for each
-// other. While there is no connection, requests wait for one until their context ends.
+// other. While there is no connection, requests wait for one until their context ends. The first use of an operation that
+// version 3.4 lacks is sent alone on each connection, because a server that does not know it closes the connection.
 //
 // When the connection is lost during a request, a read is repeated, up to five times. A write is not, because the server may have made the
 // change already: it fails with an error for which errors.Is(err, [ErrMaybeWritten]) is true.
