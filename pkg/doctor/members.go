@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
@@ -219,9 +220,8 @@ func (f Facts) TreeNotes() (notes []string) {
 		if at, _ := compareDigests(s.Digests, leader.Digests); leader.Name != "" && at == 0 && n > 0 && !s.ours() {
 			notes = append(notes, fmt.Sprintf("%s may have another tree: its digest_mismatches_count is %d; to compare the trees, zkctl needs hash in 4lw.commands.whitelist and 128 writes", s.Name, n))
 		}
-		if failures, _ := s.Status.Mntr.Int("unrecoverable_error_count"); failures > 0 && !s.ours() {
-			notes = append(notes, fmt.Sprintf("%s may lack writes on its disk: its unrecoverable_error_count is %d; before you restart it, "+
-				"check its files as disk-full in docs/reference/findings.md says", s.Name, failures))
+		if note := apache.LostWrites(s.Name, s.Status.Mntr.Int); note != "" && !s.ours() {
+			notes = append(notes, note)
 		}
 	}
 	return notes
