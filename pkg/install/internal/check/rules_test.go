@@ -57,6 +57,7 @@ type world struct {
 	closed   []string         // servers whose quorum port no other one reaches
 	patching string           // the server on whose host a command of an interrupted roll runs
 	goesDown bool             // or has ended, and scheduled a reboot
+	statuses []fourletter.Status
 }
 
 // A row has the changes of the world, and a part of what the rule says about it. "" is a silent acceptance.
@@ -135,6 +136,14 @@ func givenUp(w *world) {
 	w.State.Records = map[string]gather.Record{"zk1": {Former: map[string]string{"3": "zk3:2888"}}}
 }
 
+// unrecoverable gives zk2 a count of unrecoverable errors, and says whether its server is Apache's.
+func unrecoverable(count string, isApache bool) func(*world) {
+	return func(w *world) {
+		w.State.Found["zk2"], w.statuses = gather.Server{Runs: true, Apache: isApache}, make([]fourletter.Status, 3)
+		w.statuses[1].Mntr.Pairs = []fourletter.Pair{{Key: "unrecoverable_error_count", Value: count}}
+	}
+}
+
 // expired gives zk2 a managed certificate that has expired itself, or whose authority has.
 func expired(itself bool) func(*world) {
 	return func(w *world) {
@@ -200,6 +209,13 @@ var tables = map[string][]row{
 			w.plan.First().Turns = []plan.Turn{{Servers: []string{"zk3"}, Machine: "zk3"}, {Servers: []string{"zk2"}, Machine: "zk2"}}
 		}),
 		when("two stop", "does not serve after this plan", noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2", "zk3"} }),
+	},
+	"lostWrites": {
+		when("no error", "", unrecoverable("0", true)),
+		when("a restart", "zk2 may lack writes", unrecoverable("1", true)),
+		when("a stop", "zk2 may lack writes", unrecoverable("1", true), noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2"} }),
+		when("it keeps running", "", unrecoverable("1", true), noRestart),
+		when("zkctl's server", "", unrecoverable("1", false)),
 	},
 	"mounts": {
 		when("all are there", ""),
@@ -414,7 +430,7 @@ func known[T any](fact T) func(context.Context) (T, error) {
 func (w *world) giveFacts() {
 	gather.AskFleet(w.Hosts, "stranded", known(w.stranded))
 	gather.AskFleet(w.Hosts, "locked out", known(struct{}{})) // nobody
-	gather.AskFleet(w.Hosts, "statuses", known([]fourletter.Status(nil)))
+	gather.AskFleet(w.Hosts, "statuses", known(w.statuses))
 	var reach gather.Reach
 	for _, p := range w.Hosts.LinkPaths() {
 		if slices.Contains(w.closed, p.To.Name) && p.Port == p.To.Ports.Quorum {
