@@ -355,10 +355,13 @@ func notAnswering(f Facts, s Server) (Finding, bool) {
 	}
 	for _, p := range s.Host.Ports {
 		if (p.What == ClientPort || p.What == SecurePort) && p.Own {
+			do := "see what its log says. If clients reach it, check the firewall between this machine and the host. Else it hangs: restart it"
+			if s.Host.Apache {
+				do = "Apache ZooKeeper does not answer at maxCnxns or at its limit of open files, so count its connections. Then " + do
+			}
 			return Finding{
 				Code: NotAnswering, What: fmt.Sprintf("process %d listens on port %d, but does not answer: %v", s.Host.PID, p.Number, s.Status.Err),
-				Advice:   "see what its log says. If clients reach it, check the firewall between this machine and the host. Else it hangs: restart it",
-				Commands: commands(s.log(), f.restart(s)),
+				Advice: do, Commands: commands(s.log(), f.restart(s)),
 			}, true
 		}
 	}

@@ -56,6 +56,18 @@ func TestApacheServerAfterAnUnrecoverableError(t *testing.T) {
 	}
 }
 
+func TestSilentApacheServerMayBeFull(t *testing.T) {
+	for _, isApache := range []bool{false, true} {
+		f := healthy()
+		s := stopped(&f)
+		s.Host.PID, s.Host.Ports, s.Host.Apache = 100, []Port{{Number: 2181, What: ClientPort, Own: true}}, isApache
+		found, _ := notAnswering(f, *s)
+		if strings.Contains(found.Advice, "maxCnxns") != isApache || !strings.Contains(found.Advice, "firewall") {
+			t.Errorf("Apache: %v; the advice is %q", isApache, found.Advice)
+		}
+	}
+}
+
 func TestServerWithoutInodes(t *testing.T) {
 	for inodes, want := range map[string]fourletter.Verdict{"0": fourletter.Degraded, "-1": fourletter.Healthy, "900000": fourletter.Healthy} {
 		f := healthy()

@@ -226,7 +226,8 @@ func converse(w io.Writer, r io.Reader, word, request string) ([]byte, error) {
 }
 
 // orTooMany is the other reason for which a server closes a connection without an answer.
-const orTooMany = "; if it is, this address may have all the connections that maxClientCnxns allows: ask from another one"
+const orTooMany = "; if it is, this address may have all the connections that maxClientCnxns allows: ask from another one. " +
+	"An Apache server at maxCnxns refuses all addresses"
 
 // advice returns the remedy for an error.
 func (c Client) advice(word, address string, err error) string {
@@ -255,7 +256,7 @@ func (c Client) advice(word, address string, err error) string {
 	case errors.As(err, &dns):
 		return fmt.Sprintf("check the host name %s", host)
 	case isTimeout(err):
-		return fmt.Sprintf("check that %s is up and that no firewall drops connections to port %s", host, port)
+		return fmt.Sprintf("check that %s is up and that no firewall drops connections to port %s; an Apache server at its limit of open files is also silent", host, port)
 	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return fmt.Sprintf("check the route from here to %s", host)
 	}

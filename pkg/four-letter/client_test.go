@@ -82,6 +82,7 @@ func TestAsk(t *testing.T) {
 		{"not whitelisted", java(t, "3.8/leader", Srvr), Mntr, ErrNotWhitelisted, "add 4lw.commands.whitelist=srvr,mntr (or *) to zoo.cfg on 127.0.0.1"},
 		{"not serving", java(t, "3.8/not-serving"), Srvr, ErrNotServing, "look at the other servers"},
 		{"closed at once", serve(t, func(string) []byte { return []byte{} }), Srvr, ErrEmpty, "is the client port and not one for TLS"},
+		{"full", serve(t, func(string) []byte { return []byte{} }), Srvr, ErrEmpty, "maxCnxns"},
 		{"refused", closed, Srvr, nil, "check on 127.0.0.1 that the server runs"},
 	}
 	for _, tt := range tests {
@@ -102,7 +103,7 @@ func TestAskTimeout(t *testing.T) {
 	silent := serve(t, func(string) []byte { return nil })
 	_, err := Client{Timeout: 20 * time.Millisecond}.Ask(t.Context(), silent, Srvr)
 	var ask *AskError
-	if !errors.As(err, &ask) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(ask.Try, "firewall") {
+	if !errors.As(err, &ask) || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(ask.Try, "firewall") || !strings.Contains(ask.Try, "open files") {
 		t.Errorf("got %v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
