@@ -174,8 +174,11 @@ func mountFaults() []fault {
 	return []fault{
 		{
 			name: "data-disk-full", report: "sentry-kubernetes/charts/issues/1111", always: true,
-			what:  "the disk of the data has no free block",
-			apply: func(t *testing.T, s *scene) { must(t, s.h.FillDisk(t.Context(), "/var/lib")) },
+			what: "the disk of the data has no free block",
+			apply: func(t *testing.T, s *scene) {
+				// The server purges when its disk fills, which may free space at the same time.
+				eventually(t, "a full disk", func() error { return s.h.FillDisk(t.Context(), "/var/lib") })
+			},
 			cause: []string{full},
 			step:  makeRoom, repair: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) },
 		},

@@ -38,7 +38,8 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 		{code: doctor.DataCorrupt, apache: true, cause: steps(sh(`truncate -s -100 $data/version-2/snapshot.*`), kill)}, // as after a power failure
 		{code: doctor.DataCorrupt, name: "an empty epoch file", apache: true, cause: steps(sh(`: >$data/version-2/currentEpoch`), kill)},
 		{code: doctor.DiskFull, apache: true, cause: func(t *testing.T, s *scene) {
-			must(t, s.h.FillDisk(t.Context(), "/var/lib"))
+			// The server purges when its disk fills, which may free space at the same time.
+			eventually(t, "a full disk", func() error { return s.h.FillDisk(t.Context(), "/var/lib") })
 			unit := func() string { return execIn(t, s.h, `systemctl show -p ActiveState,NRestarts "$1"`, s.unit(s.h)) }
 			before := unit()
 			eventually(t, "the server to stop", func() error {

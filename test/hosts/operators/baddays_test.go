@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/zkctl/zkctl/test/internal/fixture"
 )
 
 // firstBadDay is the first seed with sick hosts, given-up hosts that return, and ways back.
@@ -46,7 +48,8 @@ func (w *world) sicken(c *cluster, illness string, infect func(*world, *cluster,
 		}
 	}
 	w.tell("the disk of %s is %s", h.Name, illness)
-	must(w.t, infect(w, c, h))
+	// The server purges when its disk fills, which may free space at the same time.
+	fixture.Eventually(w.t, "the disk to be "+illness, func() error { return infect(w, c, h) })
 	w.sick = true
 	w.t.Cleanup(func() { _ = h.ThawDisk() }) // after a failure
 	w.check(c)
