@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/freeport"
@@ -156,6 +157,28 @@ func (k *kafka) roll(t *testing.T, settings string) {
 	}
 }
 
+// stallMigration causes the error that docs/connect.md describes. If a connection closes before the answer to a write, the
+// controller repeats the write with the old version of /migration, and never reads the new one. A closing restart does that
+// only by chance. A write from another client has the same effect each time.
+func (w *world) stallMigration(t *testing.T, controller *process) {
+	t.Helper()
+	const path, message = "/kafka/migration", "Conditional update on KRaft Migration ZNode failed"
+	c := w.session(t)
+	eventually(t, "a new version of "+path, func() error {
+		state, stat, err := c.Get(t.Context(), path)
+		if err == nil {
+			_, err = c.Set(t.Context(), path, state, stat.Version)
+		}
+		return err
+	})
+	eventually(t, "the error in the controller's log", func() error {
+		if !strings.Contains(string(testutil.ReadFile(t, controller.log)), message) {
+			return fmt.Errorf("it lacks %q", message)
+		}
+		return nil
+	})
+}
+
 func TestKafkaToKRaft(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
@@ -181,7 +204,13 @@ func TestKafkaToKRaft(t *testing.T) {
 	})
 
 	// Until the migration ends, the controller copies its changes to ZooKeeper.
-	w.run(t, k.driver, "leader move", "restart", closingRestart)
+	w.run(t, k.driver, "leader move", "restart")
+	w.unnoticed(t, k.driver, closingRestart+" and a restart of the controller", func() {
+		w.zkctl(t, closingRestart+" --yes")
+		w.stallMigration(t, controller)
+		controller.end(t, syscall.SIGTERM)
+		controller = k.start(t, "controller", "kafka.Kafka", config)
+	})
 	k.driver.do(t, "create copied 7")
 	w.awaitChildren(t, "/kafka/brokers/topics/copied/partitions", 7)
 
