@@ -13,6 +13,9 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/testutil/rawconn"
+	"github.com/zkctl/zkctl/pkg/server/session"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/sample"
 )
@@ -45,6 +48,7 @@ type writer struct {
 	session int64
 	want    map[string]string // data by path
 	lost    int               // number of writes during which the connection broke
+	moved   int               // number of multis that were answered with "session moved"
 	fault   error             // the error that stopped it too early
 	gone    chan struct{}     // see writers
 }
@@ -68,16 +72,24 @@ func newWriters(t *testing.T, e *ensemble.Ensemble, perServer int, pause time.Du
 	ws := &writers{pause: pause, stop: make(chan struct{}), gone: make(chan struct{})}
 	t.Cleanup(func() { close(ws.gone) })
 	for i := range perServer * e.Len() {
-		own := i % e.Len()
-		w := &writer{servers: append(e.Addrs()[own:], e.Addrs()[:own]...), dir: fmt.Sprintf("/writer-%d", i+1), want: make(map[string]string), gone: ws.gone}
-		w.c = dialWith(t, w.wire.dial, w.servers...)
-		w.session = w.c.SessionID()
-		w.c.create(w.dir, "", 0)
-		w.c.create(w.dir+"/tally", "", 0)
+		w := newWriter(t, e, i)
+		w.gone = ws.gone
 		ws.all = append(ws.all, w)
 		ws.done.Go(func() { ws.run(w) })
 	}
 	return ws
+}
+
+// newWriter connects writer number i, which counts from 0, and creates its directory.
+func newWriter(t *testing.T, e *ensemble.Ensemble, i int) *writer {
+	t.Helper()
+	own := i % e.Len()
+	w := &writer{servers: append(e.Addrs()[own:], e.Addrs()[:own]...), dir: fmt.Sprintf("/writer-%d", i+1), want: make(map[string]string)}
+	w.c = dialWith(t, w.wire.dial, w.servers...)
+	w.session = w.c.SessionID()
+	w.c.create(w.dir, "", 0)
+	w.c.create(w.dir+"/tally", "", 0)
+	return w
 }
 
 func (ws *writers) run(w *writer) {
@@ -143,6 +155,9 @@ func (w *writer) do(what string, done error, write func() error) error {
 			return nil
 		case errors.Is(err, zk.ErrConnectionClosed), errors.Is(err, zk.ErrNoServer), errors.As(err, &broken):
 			w.lost++
+		case what == "multi" && errors.Is(err, zk.ErrSessionMoved): // see TestLateHandshake
+			w.moved++
+			w.wire.cut()
 		default:
 			return fmt.Errorf("%s in %s: %w", what, w.dir, err)
 		}
@@ -203,7 +218,7 @@ func (ws *writers) end(t *testing.T) {
 		if w.c.SessionID() != w.session {
 			t.Errorf("the session 0x%x of %s became 0x%x", w.session, w.dir, w.c.SessionID())
 		}
-		t.Logf("%s: %d znodes, %d times the connection broke", w.dir, len(w.want), w.lost)
+		t.Logf("%s: %d znodes, %d times the connection broke, %d times the session had moved", w.dir, len(w.want), w.lost, w.moved)
 	}
 }
 
@@ -232,6 +247,32 @@ func (ws *writers) check(t *testing.T, tree map[string]znode) {
 			if _, ok := w.want[path]; !ok {
 				t.Errorf("%s is there, and was never created or was deleted", path)
 			}
+		}
+	}
+}
+
+// A handshake that a client has given up can reach the leader after its next one. The leader then refuses the client's
+// writes, so its server has to close the connection. Apache's 3.4 does not do that for a multi (ZOOKEEPER-2886).
+func TestLateHandshake(t *testing.T) {
+	sample.Omit(t)
+	k := newKinds(t, []kind{ours, apache34, apache})
+	e := k.start(t)
+	for i, want := range []int{0, 1} {
+		w := newWriter(t, e, i)
+		password := session.Password(w.session)
+		late, err := greet(t, e.Addr(3), rawconn.Hello{Timeout: sessionTimeout, Session: w.session, Password: password[:]})
+		if err != nil || late.session != w.session {
+			t.Fatalf("the late handshake got the session 0x%x, want 0x%x; error: %v", late.session, w.session, err)
+		}
+		w.c.selector.choose(w.servers[0])
+		const multi = 3
+		testutil.Must(t, w.write(multi))
+		if w.moved != want || w.c.SessionID() != w.session {
+			t.Errorf("%s answered %d times that the session has moved, want %d; the session 0x%x is now 0x%x",
+				k.of(i+1), w.moved, want, w.session, w.c.SessionID())
+		}
+		if tally, _ := w.c.get(w.dir + "/tally"); tally != fmt.Sprint(multi) {
+			t.Errorf("%s: the tally is %q, want %d", k.of(i+1), tally, multi)
 		}
 	}
 }
