@@ -2,10 +2,13 @@ package applications
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -55,10 +58,30 @@ func (k *kafka) boot(t *testing.T, brokers int) *kafka {
 	return k
 }
 
-func (k *kafka) load(t *testing.T) *kafka {
+func (k *kafka) load(t *testing.T, w *world) *kafka {
 	t.Helper()
 	k.driver.do(t, "load")
+	w.trimChanges(t)
 	return k
+}
+
+// trimChanges deletes old notifications until the test ends. The driver changes a setting three times a second, and after each
+// change the brokers read the notifications of the last 15 minutes. Doctor would rightly report that, at some point in the test.
+func (w *world) trimChanges(t *testing.T) {
+	t.Helper()
+	const parent, keep = "/kafka/config/changes", 30
+	c, ctx := w.session(t), t.Context()
+	var trimming sync.WaitGroup
+	t.Cleanup(trimming.Wait)
+	trimming.Go(func() {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			names, _, _ := c.Children(ctx, parent) // the next round makes up for any error
+			slices.Sort(names)
+			for _, name := range names[:max(len(names)-keep, 0)] {
+				_ = c.Delete(ctx, parent+"/"+name, client.AnyVersion)
+			}
+		}
+	})
 }
 
 func (k *kafka) startBroker(t *testing.T, id int, settings string) {
@@ -84,7 +107,7 @@ func (k *kafka) fail(t *testing.T, w *world) {
 func TestKafkaRestart(t *testing.T) {
 	sample.Omit(t)
 	w := steady(t)
-	k := newKafka(t, w.site, kafka39()).boot(t, 1).load(t)
+	k := newKafka(t, w.site, kafka39()).boot(t, 1).load(t, w)
 	w.run(t, k.driver, closingRestart)
 	verify(t, k.driver)
 }
@@ -101,7 +124,7 @@ func TestKafka(t *testing.T) {
 			sample.Long(t)
 			t.Parallel()
 			w := installed(t, "", manySnapshots)
-			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t)
+			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t, w)
 			w.operate(t, k.driver)
 			k.fail(t, w)
 			verify(t, k.driver)
@@ -110,7 +133,7 @@ func TestKafka(t *testing.T) {
 			sample.Long(t)
 			t.Parallel()
 			w := adopted(t, release.from)
-			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t)
+			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t, w)
 			w.migrate(t, k.driver)
 			k.fail(t, w)
 			verify(t, k.driver)
@@ -127,7 +150,7 @@ func TestKafkaSecured(t *testing.T) {
 	k.zookeeper += w.settings(t, section, 0)
 	jaas := w.write(t, "jaas.conf", strings.Replace(w.settings(t, section, 1), "PASSWORD", password, 1))
 	k.flags = append(k.flags, "-Djava.security.auth.login.config="+jaas)
-	k.boot(t, 3).load(t)
+	k.boot(t, 3).load(t, w)
 	w.requireOwner(t, "/kafka/brokers/topics/messages", "sasl", "kafka", client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
 	w.operate(t, k.driver)
 	k.fail(t, w)
@@ -183,7 +206,7 @@ func TestKafkaToKRaft(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
-	k := newKafka(t, w.site, kafka39()).boot(t, 3).load(t)
+	k := newKafka(t, w.site, kafka39()).boot(t, 3).load(t, w)
 	address := freeport.Address(t)
 	quorum, own := fmt.Sprintf(quorumConfig, address), fmt.Sprintf(controllerConfig, address)
 	migrating := quorum + k.zookeeper + "zookeeper.metadata.migration.enable=true\n"

@@ -50,11 +50,6 @@ func (w *world) noComplaints(t *testing.T) {
 		type finding struct{ Code, What string }
 		status := testutil.JSON[struct{ Findings []finding }](t, []byte(w.Zkctl(t, "status", "-i", inventory, "-o", "json").Stdout))
 		for _, f := range status.Findings {
-			// This finding is correct. Kafka's driver changes a setting three times a second, and after each change
-			// the brokers read the znodes of all earlier ones.
-			if doctor.Code(f.Code) == doctor.BusyClient && strings.HasSuffix(f.What, " getData /kafka/config/changes/config_change_*") {
-				continue
-			}
 			if strings.Contains(f.What, "the client ") || slices.Contains([]doctor.Code{doctor.TreeGrows, doctor.VersionLimit}, doctor.Code(f.Code)) {
 				t.Fatalf("an application that works has the finding %s: %s", f.Code, f.What)
 			}
