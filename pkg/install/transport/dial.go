@@ -124,7 +124,7 @@ func (d *Dialer) Dial(ctx context.Context, t Target) (Host, error) {
 		return nil, err
 	}
 	name := t.Name
-	e := &engine{host: name, starter: conn, keeper: newKeeper(conn.crowded)}
+	e := &engine{host: name, starter: conn, keeper: newKeeper(conn.crowded), fence: &fence{}}
 	return &machine{name: name, engine: e, store: &shellStore{engine: e, upload: conn.upload, log: d.opts.Logger}, log: d.opts.Logger,
 		ask: d.opts.Prompter, password: d.sudoPassword(t), trials: &d.trials, close: conn.Close, dial: conn.forward}, nil
 }

@@ -11,6 +11,7 @@
 //	engine.go     runs commands, on this machine, over SSH and with sudo
 //	shell.go      accesses files with scripts for /bin/sh, so that it works with sudo
 //	keptshell.go  runs short commands in one shell that stays open, with one round trip each
+//	fence.go      lets the host drop a command that arrives after its run has ended
 //	sessions.go   distributes the few SSH sessions that a host allows
 //	dialog.go     answers the questions that sudo asks before a command
 //	rootshell.go  runs commands as root if sudo asks for one-time codes

@@ -84,6 +84,7 @@ type engine struct {
 	starter starter
 	sudo    *sudo   // nil to run as the login user
 	keeper  *keeper // nil if each command has its own process
+	fence   *fence  // may be nil
 }
 
 // run runs cmd until it ends. It stops the command if ctx ends first, or if it is silent for too long.
@@ -93,6 +94,20 @@ func (e *engine) run(ctx context.Context, cmd Command) (Result, error) {
 	}
 	ctx, cmd.clock = newStopwatch(ctx, cmd.patience())
 	defer cmd.clock.close()
+	if !cmd.Reads {
+		cmd.fence = e.fence.script()
+	}
+	res, err := e.attempt(ctx, cmd)
+	if errors.Is(err, errFenced) {
+		e.fence.remove()
+		cmd.fence = ""
+		return e.attempt(ctx, cmd)
+	}
+	return res, err
+}
+
+// attempt sends cmd once. If it returns errFenced, it has not read the input of cmd.
+func (e *engine) attempt(ctx context.Context, cmd Command) (Result, error) {
 	if res, err := e.keeper.run(ctx, e, cmd); !errors.Is(err, errOwnSession) {
 		return res, err
 	}
@@ -146,6 +161,8 @@ func (e *engine) result(cmd Command, r *running, status exitStatus) (Result, err
 	switch {
 	case status.err != nil:
 		return res, e.problem(cmd, status.err, runAgain)
+	case !r.hasStarted() && fenced(status.code, res.Stdout):
+		return Result{}, errFenced
 	case !r.hasStarted() && status.code == exitMerged:
 		return Result{}, e.problem(cmd, errors.New("the login shell sends errors to its standard output"),
 			"remove the line with exec 2>&1 from its start-up files, such as ~/.bashrc, or keep it to interactive shells")
@@ -252,7 +269,7 @@ func (e *engine) script(cmd Command, mark string) string {
 	if cmd.Login {
 		locale, clean, first = `unset LC_ALL; `, "", asLogin
 	}
-	script := b.String() + `umask 022; ` + searchPath + locale + cmd.line()
+	script := cmd.fence + b.String() + `umask 022; ` + searchPath + locale + cmd.line()
 	if e.sudo != nil {
 		// The option -p would replace the text of every question of PAM.
 		script = searchPath + `LC_ALL=C; SUDO_PROMPT=` + promptOf(mark) + `; export LC_ALL SUDO_PROMPT; printf %s ` + Quote(sudoBegins(mark)) +

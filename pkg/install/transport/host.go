@@ -130,7 +130,8 @@ type Command struct {
 	// empty then. If Stdout fails, the command is stopped. nil: the output is in Result.Stdout.
 	Stdout io.Writer
 
-	op string // name for messages; empty for the [Step] of Argv
+	op    string // name for messages; empty for the [Step] of Argv
+	fence string // shell commands that run first: see [Fence]
 }
 
 // A Result is the output and exit status of a command.

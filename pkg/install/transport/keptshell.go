@@ -164,7 +164,7 @@ func (s *keptShell) write() {
 
 // send queues a command. It returns nil if the shell cannot take it now.
 func (s *keptShell) send(cmd Command, input string) *job {
-	line := fmt.Sprintf(keptCommand, escape(input), cmd.line(), s.mark)
+	line := fmt.Sprintf(keptCommand, escape(input), cmd.fence+cmd.line(), s.mark)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	idle := s.proven && len(s.queue) == 0
@@ -242,6 +242,9 @@ func (s *keptShell) run(ctx context.Context, cmd Command, input string) (Result,
 		}
 	}
 	out, code := cutNumber(j.outputs[stdout])
+	if cmd.fence != "" && fenced(code, out) {
+		return Result{}, errFenced
+	}
 	res := Result{Stdout: append([]byte(nil), out...), Stderr: append([]byte(nil), j.outputs[stderr]...), ExitCode: code}
 	return res, e.exitError(cmd, res, "")
 }

@@ -37,7 +37,7 @@ func (c *countingStarter) start(ctx context.Context, script string, r rank) (*pr
 func withKeptShell(t *testing.T) (Host, *countingStarter) {
 	t.Helper()
 	sessions := &countingStarter{starter: localStarter{}}
-	e := &engine{host: "zk1", starter: sessions, keeper: newKeeper(t.Context().Done())}
+	e := &engine{host: "zk1", starter: sessions, keeper: newKeeper(t.Context().Done()), fence: &fence{}}
 	return &machine{name: e.host, engine: e, store: &shellStore{engine: e}}, sessions
 }
 

@@ -67,7 +67,7 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 	}
 	prompter, end := m.trials.prompter(m.password, SudoPassword, m.ask)
 	su := &sudo{user: facts.User, host: m.name, prompter: prompter}
-	e := &engine{host: m.name, starter: m.engine.starter, sudo: su}
+	e := &engine{host: m.name, starter: m.engine.starter, sudo: su, fence: m.engine.fence}
 	kept, err := startRootShell(ctx, e)
 	if failed := end(err); failed != nil {
 		err = failed.problem("become root with sudo on", m.name, ErrSudoPassword)
@@ -82,7 +82,7 @@ func (m *machine) Root(ctx context.Context) (Host, error) {
 			e.keeper = newKeeper(k.crowded)
 		}
 	} else {
-		e = &engine{host: m.name, starter: kept}
+		e = &engine{host: m.name, starter: kept, fence: m.engine.fence}
 	}
 	r := &machine{name: m.name, engine: e, store: &shellStore{engine: e, log: m.log}, log: m.log, close: m.close, dial: m.dial}
 	r.root, m.root = r, r

@@ -86,6 +86,9 @@ func errnoOf(exit *ExitError) error {
 	if exit.Code == exitChecksum {
 		return ErrChecksum
 	}
+	if fenced(exit.Code, exit.Stdout) {
+		return errFenced
+	}
 	last := lastLine(exit.Stderr)
 	for _, errno := range []syscall.Errno{
 		syscall.ENOENT, syscall.EACCES, syscall.EPERM, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EEXIST,
@@ -227,7 +230,7 @@ func (s *shellStore) sum(ctx context.Context, p string) (string, error) {
 }
 
 // putScript takes path, temp, sha256, mode and ownership. If $6 is "stdin", it first writes its standard input to temp. $7 is
-// the salt.
+// the salt. $8 checks the fence a second time, because the input may have arrived late.
 const putScript = sumFunction + fileattr.Script + `t=$2; trap 'rm -f -- "$t"' EXIT; trap 'exit 1' HUP INT TERM
 if [ -d "$1" ] && ! [ -L "$1" ]; then echo "Is a directory" >&2; exit 1; fi
 d=${1%/*}
@@ -237,7 +240,7 @@ if [ -n "$7" ]; then s=$({ printf %s "$7"; cat -- "$t"; } | sha256sum)
 elif [ "$6" = stdin ]; then s=$(sha256sum <"$t"); else s=$(sum "$t") && s=${s#\\}; fi || exit
 if [ "${s%% *}" != "$3" ]; then exit 46; fi
 if [ -n "$5" ]; then chown -- "$5" "$t" || exit; fi
-chmod -- "$4" "$t" && replace "$t" "$1" || exit
+chmod -- "$4" "$t" && eval "$8" && replace "$t" "$1" || exit
 trap - EXIT; sync "${d:-/}" 2>/dev/null || sync`
 
 func (s *shellStore) put(ctx context.Context, f newFile) error {
@@ -250,7 +253,7 @@ func (s *shellStore) put(ctx context.Context, f newFile) error {
 			return err
 		}
 	}
-	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt)
+	cmd := shell("write "+f.path, putScript, f.path, f.temp, f.sha256, octal(f.meta.Mode), ownership(f.meta), how, f.salt, s.engine.fence.script())
 	if how == "stdin" {
 		cmd.Stdin = f.open()
 	}
@@ -262,6 +265,10 @@ func (s *shellStore) put(ctx context.Context, f newFile) error {
 		cmd.Stdin = bytes.NewReader(text)
 	}
 	_, err := s.run(ctx, "write", f.path, cmd)
+	if errors.Is(err, errFenced) {
+		s.engine.fence.remove()
+		return s.put(ctx, f)
+	}
 	return err
 }
 

@@ -14,6 +14,8 @@
 // The migrations begin with the servers of test/apachebed. They have two more
 // faults, and each host must run one server in the end.
 //
+// TestLateChange holds a change back in the network until its run has ended.
+//
 // Each case has its own hosts. One of them always runs. To run all operations
 // with all faults, or some of them:
 //

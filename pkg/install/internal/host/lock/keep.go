@@ -50,6 +50,7 @@ func (l *Set) confirm(ctx context.Context, m *Host) {
 	switch {
 	case err == nil:
 		l.seen[m] = at
+		l.fence(m) // after a reboot, the connection is a new one
 	case errors.As(err, &exit) && exit.Code == IsTaken:
 		if l.lost == nil {
 			l.lost = lostTo(m, string(exit.Stdout))

@@ -262,7 +262,8 @@ func (l *Set) try(ctx context.Context, m *Host, v inventory.Server, at place) (*
 	if err != nil || busy != nil {
 		return busy, err
 	}
-	if m.taken = append(m.taken, at.file()); at != m.places(v)[0] {
+	m.taken = append(m.taken, at.file())
+	if l.fence(m); at != m.places(v)[0] {
 		return nil, nil
 	}
 	m.held = append(m.held, v)
@@ -274,6 +275,9 @@ func (l *Set) try(ctx context.Context, m *Host, v inventory.Server, at place) (*
 	l.seen[m] = began
 	return nil, nil
 }
+
+// fence makes a host drop the changes of this run that arrive after another run has taken the lock.
+func (l *Set) fence(m *Host) { m.Conn.Fence(m.taken[len(m.taken)-1], l.note.Run) }
 
 func (l *Set) takeCommand(at place) transport.Command {
 	script := TakeScript
@@ -394,6 +398,7 @@ func (l *Set) Release(ctx context.Context) {
 		if len(m.taken) == 0 && !cancelled {
 			return nil
 		}
+		m.Conn.Fence("", "")
 		args := append([]string{l.note.Run}, m.Files()...) // with a lock that was taken when the run was cancelled
 		if err := m.lockRun(ctx, "release the lock", FreeScript, args); errors.Is(err, transport.ErrConnectionLost) {
 			l.run.Releasing(m.Name, "the lock could not be removed without a connection, and expires after a minute")

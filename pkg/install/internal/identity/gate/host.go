@@ -51,6 +51,9 @@ func (h *Host) RunLock(ctx context.Context, cmd transport.Command) (transport.Re
 	return h.conn().Host.Run(ctx, cmd) // not through Recall, which would forget what it knows
 }
 
+// Fence calls [transport.Fence] for the connection.
+func (h *Host) Fence(file, token string) { transport.Fence(h.conn(), file, token) }
+
 // RemoveLockDir removes an empty directory that was created for a lock file.
 func (h *Host) RemoveLockDir(ctx context.Context, dir string) error { return h.conn().Remove(ctx, dir) }
 
