@@ -10,7 +10,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 75
     container:
-      image: golang:1.26-bookworm # the tests use Debian's packages of Apache ZooKeeper
+      image: golang:1.27-bookworm # the tests use Debian's packages of Apache ZooKeeper
       # Test hosts need namespaces and cgroups, and their overlays need a /tmp that is not an overlay.
       options: --privileged --init --cgroupns=host --volume /tmp
     steps:

@@ -39,7 +39,7 @@ jobs:
           fi
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false # a release uses nothing that another run has compiled
       - run: make package

@@ -17,7 +17,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - run: make ${{ matrix.target }} FUZZTIME=60s
       - if: failure() && matrix.target == 'fuzz'

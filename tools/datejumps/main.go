@@ -73,7 +73,7 @@ func dateJump(mono int64) int64 {
 `
 
 // withJumps changes the source of package time; an error says that it does not look as
-// it did in Go 1.26.
+// it did in Go 1.27.
 func withJumps(source string) (string, error) {
 	for _, change := range [][2]string{
 		{"func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n", "func Now() Time {\n\tsec, nsec, mono := runtimeNow()\n\tsec += dateJump(mono)\n"},

@@ -104,8 +104,8 @@ func TestHandshakeRefused(t *testing.T) {
 
 		for name, bytes := range map[string][]byte{
 			"a client that has seen more than the server": rawconn.Hello{Zxid: 1 << 50, Timeout: 10 * time.Second, Old: true}.Bytes(),
-			"half a handshake":                            make([]byte, 20),
-			"an empty frame":                              nil,
+			"half a handshake": make([]byte, 20),
+			"an empty frame":   nil,
 		} {
 			bad := dialRaw(t, e.Addr(1))
 			bad.write(bytes)
