@@ -21,7 +21,7 @@ const (
 
 // ApacheReleases returns the oldest supported release of Apache ZooKeeper, and the last one of each line.
 func ApacheReleases() []string {
-	return []string{"3.4.6", Line34, "3.5.10", "3.6.4", "3.7.2", "3.8.6", Line39, "3.10.0"}
+	return []string{"3.4.6", Line34, "3.5.10", "3.6.4", "3.7.2", "3.8.8", Line39, "3.10.0"}
 }
 
 // artifacts returns a release with its libraries, but for those that log, edit lines or bring OpenSSL.

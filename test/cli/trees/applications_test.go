@@ -153,7 +153,7 @@ log.cleaner.enable=false
 
 func TestUndoUnderKafka(t *testing.T) {
 	sample.Long(t)
-	jars := maven.ClassPath(t, "org.apache.kafka:kafka_2.13:3.9.1", "org.slf4j:slf4j-simple:1.7.36")
+	jars := maven.ClassPath(t, "org.apache.kafka:kafka_2.13:3.9.2", "org.slf4j:slf4j-simple:1.7.36")
 	source, err := filepath.Abs("testdata/kafka/Load.java")
 	testutil.Must(t, err)
 	java := func(args ...string) *program {

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	goal     = "org.apache.maven.plugins:maven-dependency-plugin:2.8:build-classpath"
+	goal     = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath"
 	patience = 15 * time.Minute
 )
 

@@ -35,7 +35,7 @@ func TestJavaClientSecured(t *testing.T) {
 		withoutLast string // the result of a create without the last option
 	}{
 		{newestClient, "AUTHFAILED"}, {ensemble.Line39, "AUTHFAILED"}, {"3.9.4", "AUTHFAILED"},
-		{"3.9.3", "OK"}, {"3.8.6", "OK"}, {"3.7.2", "OK"}, {"3.6.4", "OK"}, {"3.5.10", "OK"},
+		{"3.9.3", "OK"}, {"3.8.8", "OK"}, {"3.7.2", "OK"}, {"3.6.4", "OK"}, {"3.5.10", "OK"},
 	} {
 		t.Run(c.release, func(t *testing.T) {
 			sample.Case(t, c.release == newestClient)

@@ -122,7 +122,7 @@ func TestHBaseSecured(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	w, password := secured(t, addUser("hbase", "/hbase"))
-	h := newHBase(t, w.site, slices.Concat(hbase26(), netty("4.1.105.Final"), group("io.netty", "4.1.105.Final", "netty-codec")))
+	h := newHBase(t, w.site, slices.Concat(hbase26(), netty("4.1.130.Final"), group("io.netty", "4.1.130.Final", "netty-codec")))
 	h.section, h.parent = "HBase with logins and TLS", "/hbase/main"
 	h.flags = append(h.flags, w.secure(t, "hbase", "wrong")...)
 	h.startRole(t, "refused", hbaseMaster, "start").refused(t)

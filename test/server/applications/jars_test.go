@@ -14,7 +14,7 @@ import (
 
 func kafka39() []string {
 	return slices.Concat(
-		group("org.apache.kafka", "3.9.1", `kafka_2.13 kafka-clients kafka-server kafka-server-common kafka-metadata kafka-raft
+		group("org.apache.kafka", "3.9.2", `kafka_2.13 kafka-clients kafka-server kafka-server-common kafka-metadata kafka-raft
 			kafka-group-coordinator kafka-group-coordinator-api kafka-transaction-coordinator kafka-storage kafka-storage-api`),
 		group("org.apache.zookeeper", "3.8.4", "zookeeper zookeeper-jute"),
 		group("org.scala-lang", "2.13.15", "scala-library scala-reflect"),
@@ -22,7 +22,7 @@ func kafka39() []string {
 		group("io.netty", "4.1.105.Final", "netty-codec"),
 		strings.Fields(`org.scala-lang.modules:scala-collection-compat_2.13:2.10.0 org.scala-lang.modules:scala-java8-compat_2.13:1.0.2
 			com.typesafe.scala-logging:scala-logging_2.13:3.9.5 com.yammer.metrics:metrics-core:2.2.0 net.sf.jopt-simple:jopt-simple:5.0.4
-			org.pcollections:pcollections:4.0.1 commons-validator:commons-validator:1.7 net.sourceforge.argparse4j:argparse4j:0.7.0
+			org.pcollections:pcollections:4.0.1 commons-validator:commons-validator:1.10.1 net.sourceforge.argparse4j:argparse4j:0.7.0
 			com.fasterxml.jackson.datatype:jackson-datatype-jdk8:2.16.2`))
 }
 
@@ -37,38 +37,40 @@ func kafka28() []string {
 			com.fasterxml.jackson.core:jackson-databind:2.10.5.1`))
 }
 
+// hbase26 has Hadoop 3 in place of the Hadoop 2 of that release, which does not start on Java 25.
 func hbase26() []string {
 	return slices.Concat(
-		group("org.apache.hbase", "2.6.3", `hbase-server hbase-common hbase-logging hbase-http hbase-protocol hbase-protocol-shaded hbase-procedure
+		group("org.apache.hbase", "2.6.7", `hbase-server hbase-common hbase-logging hbase-http hbase-protocol hbase-protocol-shaded hbase-procedure
 			hbase-client hbase-zookeeper hbase-replication hbase-metrics hbase-metrics-api hbase-hadoop-compat hbase-hadoop2-compat hbase-asyncfs`),
-		group("org.apache.hbase.thirdparty", "4.1.11", `hbase-shaded-protobuf hbase-shaded-netty hbase-shaded-miscellaneous hbase-shaded-gson
+		group("org.apache.hbase.thirdparty", "4.1.14", `hbase-shaded-protobuf hbase-shaded-netty hbase-shaded-miscellaneous hbase-shaded-gson
 			hbase-shaded-jetty hbase-unsafe`),
-		group("org.apache.hadoop", "2.10.2", "hadoop-common hadoop-auth hadoop-hdfs hadoop-hdfs-client"),
-		group("org.apache.zookeeper", "3.8.4", "zookeeper zookeeper-jute"),
+		group("org.apache.hadoop", "3.4.3", "hadoop-common hadoop-auth hadoop-hdfs hadoop-hdfs-client"),
+		group("org.apache.hadoop.thirdparty", "1.5.0", "hadoop-shaded-guava hadoop-shaded-protobuf_3_25"),
+		group("org.apache.zookeeper", "3.8.6", "zookeeper zookeeper-jute"),
 		group("io.opentelemetry", "1.49.0", "opentelemetry-api opentelemetry-context"),
 		strings.Fields(`io.opentelemetry.semconv:opentelemetry-semconv:1.29.0-alpha commons-cli:commons-cli:1.5.0 commons-io:commons-io:2.18.0
-			commons-codec:commons-codec:1.15 commons-collections:commons-collections:3.2.2 commons-logging:commons-logging:1.1.3
-			commons-lang:commons-lang:2.6 commons-configuration:commons-configuration:1.6 org.apache.commons:commons-lang3:3.17.0
+			commons-codec:commons-codec:1.15 org.apache.commons:commons-collections4:4.4 commons-logging:commons-logging:1.3.0
+			org.apache.commons:commons-configuration2:2.10.1 org.apache.commons:commons-text:1.14.0 org.apache.commons:commons-lang3:3.18.0
 			org.apache.commons:commons-math3:3.6.1 io.dropwizard.metrics:metrics-core:3.2.6 com.google.protobuf:protobuf-java:2.5.0
-			com.google.guava:guava:11.0.2 com.github.ben-manes.caffeine:caffeine:2.8.1 org.agrona:agrona:1.12.0 com.lmax:disruptor:3.4.4
-			javax.servlet:javax.servlet-api:3.1.0 org.apache.htrace:htrace-core4:4.1.0-incubating org.codehaus.woodstox:stax2-api:4.2.1
-			com.fasterxml.woodstox:woodstox-core:5.3.0 ch.qos.reload4j:reload4j:1.2.18.3`))
+			com.github.ben-manes.caffeine:caffeine:2.8.1 org.agrona:agrona:1.12.0 com.lmax:disruptor:3.4.4 javax.servlet:javax.servlet-api:3.1.0
+			org.codehaus.woodstox:stax2-api:4.2.1 com.fasterxml.woodstox:woodstox-core:5.4.0 com.google.re2j:re2j:1.1`))
 }
 
 func dubbo33() []string {
 	return slices.Concat(
-		group("org.apache.curator", "5.8.0", "curator-x-discovery curator-recipes curator-framework curator-client"),
+		group("org.apache.curator", "5.9.0", "curator-x-discovery curator-recipes curator-framework curator-client"),
 		group("org.apache.zookeeper", "3.9.2", "zookeeper zookeeper-jute"),
-		jackson("2.13.5"), netty("4.2.1.Final"),
-		group("io.netty", "4.2.1.Final", "netty-codec-base netty-codec-http netty-codec-http2 netty-handler-proxy"),
-		strings.Fields(`org.apache.dubbo:dubbo:3.3.5 org.apache.dubbo:hessian-lite:4.0.3 org.javassist:javassist:3.30.2-GA org.yaml:snakeyaml:2.4
-			com.alibaba.fastjson2:fastjson2:2.0.56 com.google.protobuf:protobuf-java:3.25.7 com.google.guava:guava:32.0.0-jre`))
+		jackson("2.13.5"), netty("4.2.15.Final"),
+		group("io.netty", "4.2.15.Final", "netty-codec-base netty-codec-http netty-codec-http2 netty-handler-proxy"),
+		strings.Fields(`org.apache.dubbo:dubbo:3.3.8 org.apache.dubbo:hessian-lite:4.0.5 org.javassist:javassist:3.31.0-GA org.yaml:snakeyaml:2.6
+			com.alibaba.fastjson2:fastjson2:2.0.66 com.google.protobuf:protobuf-java:4.35.0 com.google.guava:guava:33.5.0-android
+			io.modelcontextprotocol.sdk:mcp:0.11.2 io.projectreactor:reactor-core:3.8.5 org.reactivestreams:reactive-streams:1.0.4`))
 }
 
-// flink21 returns a class path with all dependencies. The integration tier does not need it.
-func flink21(t *testing.T) string {
+// flink24 returns a class path with all dependencies. The integration tier does not need it.
+func flink24(t *testing.T) string {
 	t.Helper()
-	return maven.ClassPath(t, slices.Concat(group("org.apache.flink", "2.1.3", "flink-runtime flink-streaming-java"),
+	return maven.ClassPath(t, slices.Concat(group("org.apache.flink", "2.4.0", "flink-runtime flink-streaming-java"),
 		group("org.slf4j", "1.7.36", "slf4j-api slf4j-simple"))...)
 }
 

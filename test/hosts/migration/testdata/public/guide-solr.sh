@@ -1,6 +1,6 @@
 # After "ZooKeeper Ensemble Configuration" in Solr's reference guide: three words for Solr's pages, a log of the garbage collector,
 # and a start by hand. The guide names no user and no start at boot; here the user solr has a line in its crontab. The heap is smaller.
-home=/opt/apache-zookeeper-3.8.6-bin
+home=/opt/apache-zookeeper-3.8.8-bin
 release $home
 lines $home/conf/zoo.cfg $usual dataDir=/var/lib/zookeeper 4lw.commands.whitelist=mntr,conf,ruok $members \
 	autopurge.snapRetainCount=3 autopurge.purgeInterval=1

@@ -1,7 +1,7 @@
 # After services/misc/zookeeper.nix in NixOS/nixpkgs: zoo.cfg and the unit are links into a read-only store, and each boot
 # resets the owner and mode of the data. The host is not NixOS, so /etc/systemd/system is writable. The hashes are shorter.
 store=/nix/store
-home=$store/a1b2c3d4-zookeeper-3.8.6
+home=$store/a1b2c3d4-zookeeper-3.8.8
 conf=$store/f5g6h7i8-zookeeper-conf
 prepare=$store/j9k0l1m2-unit-script-zookeeper-pre-start/bin/zookeeper-pre-start
 service=$store/n3p4q5r6-unit-zookeeper.service/zookeeper.service

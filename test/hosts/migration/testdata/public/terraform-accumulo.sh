@@ -1,6 +1,6 @@
 # After contrib/terraform-testing-infrastructure in apache/accumulo-testing: the release and its zoo.cfg are on EFS, here /shared. The
 # unit is a oneshot whose ExecStop says "start", as in the source. The source has one server; here three share the files.
-home=/shared/zookeeper/apache-zookeeper-3.8.6-bin
+home=/shared/zookeeper/apache-zookeeper-3.8.8-bin
 lines /data/zookeeper/data/myid "$ID"
 account hadoop /data/zookeeper
 if [ "$ID" = 1 ]; then
