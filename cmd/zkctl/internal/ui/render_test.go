@@ -32,6 +32,17 @@ func TestTable(t *testing.T) {
 	}
 }
 
+func TestTableKeepsSpaces(t *testing.T) {
+	grid := &Table{Columns: []Column{{Title: "A"}, {Title: "B"}}}
+	grid.Add(ToneNone, "  x", " y")
+	grid.Add(ToneNone, " ", " ")
+	grid.Add(ToneNone, "x", "y")
+	var out bytes.Buffer
+	if _, err := grid.Write(&out, Screen{}); err != nil || out.String() != "A    B\n  x   y\n\nx    y\n" {
+		t.Errorf("%q, %v", out.String(), err)
+	}
+}
+
 func TestEmptyTableShowsItsTitles(t *testing.T) {
 	var out bytes.Buffer
 	if _, err := (&Table{Columns: []Column{{Title: "A"}, {Title: "B"}}}).Write(&out, Screen{}); err != nil || out.String() != "A  B\n" {
