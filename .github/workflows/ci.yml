@@ -17,6 +17,10 @@ jobs:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # earlier releases are built from the history
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
       - if: failure()
