@@ -35,7 +35,7 @@ type figures struct {
 type origin struct {
 	Date, Command string
 	Zkctl, Apache string // versions; Apache is "" if it was not measured
-	Etcd          string // likewise
+	Etcd, Java    string // likewise
 
 	CPU             string
 	Cores, MemoryGB int

@@ -199,6 +199,9 @@ func measure(ctx context.Context, o options, log io.Writer) (figures, error) {
 			return figures{}, err
 		}
 		s.launchers = append(s.launchers, namedLauncher{nameApache, apache})
+		if origin.Java, err = javaVersion(ctx); err != nil {
+			return figures{}, err
+		}
 	}
 	origin.Apache, origin.Command = o.apache, strings.Join(append([]string{"go run ./tools/bench"}, o.arguments...), " ")
 	s.figures.Origin = origin

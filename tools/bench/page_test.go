@@ -14,7 +14,7 @@ func sample() figures {
 	ours := cell{PerSecond: 12345.6, P50: 0.4, P99: 12.3, P999: 20, Max: 31, CPU: 8.76}
 	theirs := cell{PerSecond: 999, P50: 1, P99: 250, P999: 1200, Max: 1300, CPU: 123.4}
 	f := figures{
-		Origin: origin{Date: "2026-01-02", Zkctl: "v1.2.3", Apache: "3.8.0"},
+		Origin: origin{Date: "2026-01-02", Zkctl: "v1.2.3", Apache: "3.8.0", Java: "25.0.3"},
 		Tree:   300000, RestartZnodes: 1000000,
 		Warm: []warmth{{Name: nameZkctl, Took: 30 * time.Second, Steady: true}, {Name: nameApache, Took: 90 * time.Second}},
 		Requests: []row{
@@ -43,7 +43,7 @@ func TestPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"2026-01-02, of zkctl v1.2.3 and Apache ZooKeeper 3.8.0.",
+		"2026-01-02, of zkctl v1.2.3 and Apache ZooKeeper 3.8.0 on Java 25.0.3.",
 		"\n| set | 16 × 32 | 12,346 (8.8 µs) | 999 (123 µs) | 0.40 / 12 / 20 | 1.0 / 250 / 1,200 |\n",
 		"\n| set | 1 | 12,346 (8.8 µs) | – | 0.40 / 12 / 20 | – |\n",
 		"\n| zkctl | 12,346 | 0.40 ms | 12 ms | 20 ms | 31 ms | 9 | 25 ms |\n",

@@ -82,6 +82,19 @@ func java(release string) (launcher, error) {
 	}, nil
 }
 
+// javaVersion returns the version of the Java that runs Apache's server.
+func javaVersion(ctx context.Context) (string, error) {
+	var name, version string
+	out, err := exec.CommandContext(ctx, "java", "--version").Output()
+	if err == nil {
+		_, err = fmt.Sscan(string(out), &name, &version)
+	}
+	if err != nil {
+		return "", fmt.Errorf("java --version: %w", err)
+	}
+	return version, nil
+}
+
 // A group is the set of servers of one measurement.
 type group struct {
 	name      string // zkctl or Apache
