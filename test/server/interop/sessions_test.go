@@ -278,9 +278,13 @@ func (s *sessionScript) readOnly(local bool) {
 	if r != nil {
 		r.wantClosed("with a quorum")
 	}
-	s.say("isro: %s", s.word(sid, fourletter.Isro))
+	// Apache's server ends its read-only mode before it has joined the leader, and refuses all clients in between.
+	ensemble.Eventually(s.t, "the end of read-only mode", func() bool { return s.word(sid, fourletter.Isro) == "rw" })
 	s.wordLines(sid, fourletter.Srvr, "READ-ONLY")
 	again := s.handshake("the writer's session", sid, writer.again(true))
+	if again == nil {
+		s.t.Fatalf("server %d has refused the writer's session:\n%s", sid, s)
+	}
 	again.call(proto.OpGetData, pathWatch("/e", false))
 	again.call(proto.OpSetData, setBody("/e", []byte("y")))
 }
