@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // archiving lets one test of a process make an archive of classes, while the others wait.
@@ -26,7 +28,8 @@ func apacheServer(t testing.TB, classPath string, flags ...string) Launcher {
 
 func quorumPeer(classPath string, flags ...string) Launcher {
 	return func(config string) *exec.Cmd {
-		args := []string{"-XX:+IgnoreUnrecognizedVMOptions", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false"}
+		args := []string{"-XX:+IgnoreUnrecognizedVMOptions", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.admin.enableServer=false",
+			need.DebianJNI()}
 		return exec.Command("java", append(append(args, flags...), "-cp", classPath, "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)...)
 	}
 }

@@ -25,7 +25,7 @@ func javaTool(t *testing.T, class string, args ...string) string {
 	for _, jar := range []string{"zookeeper", "zookeeper-jute", "commons-cli", "commons-io", "slf4j-api", "slf4j-simple", "snappy-java", "metrics-core", "jackson-core", "jackson-databind", "jackson-annotations", "netty-common", "netty-handler", "netty-transport", "netty-buffer"} {
 		path += dir + jar + ".jar:"
 	}
-	return string(testutil.Output(t, exec.Command("java", append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", path, class}, args...)...)))
+	return string(testutil.Output(t, exec.Command("java", append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", need.DebianJNI(), "-cp", path, class}, args...)...)))
 }
 
 // TestDumpAsApache compares session, cxid, zxid and type of each transaction with

@@ -38,7 +38,7 @@ func startJava(t *testing.T, dir string, snapshots int) (address string, stop fu
 	testutil.Must(t, os.WriteFile(cfg, []byte(text), 0o600))
 	jars := testutil.Glob(t, javaJars+"/*.jar", 0)
 	cmd := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", fmt.Sprintf("-Dzookeeper.snapCount=%d", snapshots), "-Dzookeeper.preAllocSize=64",
-		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", strings.Join(keepJars(jars), ":"),
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", need.DebianJNI(), "-cp", strings.Join(keepJars(jars), ":"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", cfg)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &out
