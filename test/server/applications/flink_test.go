@@ -13,7 +13,7 @@ func TestFlink(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
 	w := installed(t, "", "")
-	driver := w.compile(t, "testdata/FlinkDriver.java", flink24(t)).start(t, "flink", "apps.FlinkDriver", strings.Join(w.servers, ","))
+	driver := w.compile(t, "testdata/FlinkDriver.java", flink23(t)).start(t, "flink", "apps.FlinkDriver", strings.Join(w.servers, ","))
 	driver.do(t, "load")
 
 	const undisturbed = "1 starts, 0 restores"

@@ -67,10 +67,10 @@ func dubbo33() []string {
 			io.modelcontextprotocol.sdk:mcp:0.11.2 io.projectreactor:reactor-core:3.8.5 org.reactivestreams:reactive-streams:1.0.4`))
 }
 
-// flink24 returns a class path with all dependencies. The integration tier does not need it.
-func flink24(t *testing.T) string {
+// flink23 returns a class path with all dependencies. The integration tier does not need it.
+func flink23(t *testing.T) string {
 	t.Helper()
-	return maven.ClassPath(t, slices.Concat(group("org.apache.flink", "2.4.0", "flink-runtime flink-streaming-java"),
+	return maven.ClassPath(t, slices.Concat(group("org.apache.flink", "2.3.1", "flink-runtime flink-streaming-java"),
 		group("org.slf4j", "1.7.36", "slf4j-api slf4j-simple"))...)
 }
 
