@@ -322,15 +322,21 @@ func (e ensemble) members() Answer {
 	if len(led) > 0 || len(follow) == 0 || len(unseen) > 0 {
 		return Answer{}
 	}
-	for _, old := range e.memberLists() {
-		for _, id := range old {
-			if _, listed := e.byID(id); !listed {
-				return refuse("put it back into the inventory, and remove it with zkctl remove NAME -i FILE",
-					"server %d, which is not in the inventory, seems to lead the ensemble", id)
-			}
+	var unlisted []string
+	for _, id := range slices.Concat(e.memberLists()...) {
+		if _, listed := e.byID(id); !listed {
+			unlisted = lists.Add(unlisted, "server "+strconv.Itoa(id))
 		}
 	}
-	return Answer{}
+	switch len(unlisted) {
+	case 0:
+		return Answer{}
+	case 1:
+		return refuse("put it back into the inventory, and remove it with zkctl remove NAME -i FILE",
+			"%s, which is not in the inventory, seems to lead the ensemble", unlisted[0])
+	}
+	return refuse("put them back into the inventory, and remove each with zkctl remove NAME -i FILE",
+		"%s are not in the inventory, and one of them seems to lead the ensemble", humanize.List(unlisted))
 }
 
 // leaveAtOnce refuses to remove so many voters that data could be on no other server.

@@ -134,6 +134,8 @@ func TestCheck(t *testing.T) {
 		{"one replaced while another lost its data", "held runs knows=129;started;", safety.Members, "", "zk2 has no data"},
 		{"one replaced while another is away", "held leader knows=129;away;", safety.Members, "", ""},
 		{"voters become observers", "held leader knows=123;held observer follower knows=123;held observer follower knows=123", safety.Members, "", "server 2 and server 3"},
+		{"one of two unlisted servers leads", "held follower knows=123;held follower knows=12389;held follower knows=12389", safety.Members, "",
+			"server 8 and server 9 are not in the inventory, and one of them seems to lead"},
 		{"the leader is not in the inventory", "held follower knows=129;held follower knows=129", safety.Members, "", "server 9, which is not in the inventory, seems to lead"},
 
 		{"a joiner follows", "held leader;held follower", safety.Join, "2", ""},
