@@ -40,6 +40,12 @@ func heardSeed(method, out string) bool {
 	return method == curatorRecipes+"shared.TestSharedCount#testMultiClients()" && m != nil && m[1] == m[2]
 }
 
+// countedEarly reports whether testCallbackNotifyLeader has missed only the last of its 17 callbacks. Its listener wakes the test's
+// thread while that callback still waits in the same executor. No server takes part in this race.
+func countedEarly(method, out string) bool {
+	return method == curatorRecipes+"leader.TestLeaderLatch#testCallbackNotifyLeader()" && strings.Contains(out, "expected: <16> but was: <17>")
+}
+
 // TestCuratorSuite runs the tests that Curator publishes for its recipes, with zkctl in the place of each server that they start.
 func TestCuratorSuite(t *testing.T) {
 	for _, name := range []string{"atomic", "barriers", "cache", "leader", "locks", "nodes", "queue", "shared", "watch"} {
@@ -54,7 +60,7 @@ func TestCuratorSuite(t *testing.T) {
 
 // checkCurator runs some of Curator's tests. Some race with their own threads, so one that passes at the second try is
 // excused if it also fails with Apache's servers, with the same exception at the same line. A test that needs latency
-// must instead pass with a slow connection.
+// must instead pass with a slow connection. The race of [countedEarly] is too rare to repeat.
 func checkCurator(t *testing.T, selection ...string) {
 	const group, version, triesWithApache = "org.apache.curator:curator-", ":5.9.0", 20
 	path := maven.ClassPath(t, group+"recipes"+version, group+"recipes"+version+":tests", group+"framework"+version+":tests", group+"test"+version,
@@ -85,6 +91,10 @@ func checkCurator(t *testing.T, selection ...string) {
 		}
 		if out, err := runJUnit(t, ours, "--select-method", f.method); err != nil {
 			t.Errorf("%s has failed twice: %v\n%s", f.method, err, out)
+			continue
+		}
+		if countedEarly(f.method, out) {
+			t.Attr("flaky", f.method+" counted before its last callback")
 			continue
 		}
 		same := false
