@@ -287,6 +287,9 @@ func (s *scene) carryOut(t *testing.T, f fault) {
 				result = s.Sh(t, line(command))
 			}
 		}
+		if result.Code == 1 && f.elections > 0 && strings.Contains(result.All(), "seems to lead the ensemble") {
+			result = s.removeUnlisted(t, result.All())
+		}
 		if s.secures && onlyRestarts.MatchString(result.All()) {
 			s.elects++ // the logins of that process are unknown, so they advance only after a round of restarts
 		}
