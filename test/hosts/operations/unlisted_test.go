@@ -46,7 +46,9 @@ func (s *scene) removeUnlisted(t *testing.T, refusal string) (last fixture.Resul
 	s.write(t, s.from)
 	leader := s.Status(t, inventory).Leader
 	_, reason, _ := strings.Cut(refusal, "refused because")
-	if !slices.ContainsFunc(leaving, func(id int) bool { return s.Servers[id-1].Name == leader && strings.Contains(reason, fmt.Sprint("server ", id)) }) {
+	if !slices.ContainsFunc(leaving, func(id int) bool {
+		return s.Servers[id-1].Name == leader && strings.Contains(reason, fmt.Sprint("server ", id))
+	}) {
 		t.Fatalf("%s leads, but install was refused because%s", leader, reason)
 	}
 	for _, id := range leaving {
