@@ -25,6 +25,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/front"
+	"github.com/zkctl/zkctl/pkg/server/internal/apacheproc"
 	"github.com/zkctl/zkctl/pkg/server/internal/exposure"
 	"github.com/zkctl/zkctl/pkg/server/internal/report"
 	"github.com/zkctl/zkctl/pkg/server/membership"
@@ -156,6 +157,20 @@ func New(cfg *config.Config, opts Options) *Server {
 	return s
 }
 
+// refuseApache returns an error if Apache ZooKeeper runs on the data. Opening the store would take a record that it is
+// still writing for a torn end, and cut it.
+func (s *Server) refuseApache() error {
+	if s.opts.Resume != nil { // this process had the data a moment ago, and clients are waiting
+		return nil
+	}
+	for _, dir := range s.dirs() {
+		if pid := apacheproc.Configured(dir); pid != 0 {
+			return fmt.Errorf("%s is in use: Apache ZooKeeper runs on it as process %d; stop it first", dir, pid)
+		}
+	}
+	return nil
+}
+
 // Run serves until ctx ends, and then returns nil. It returns an error if the server cannot
 // continue. It must be called only once.
 func (s *Server) Run(ctx context.Context) (err error) {
@@ -174,6 +189,9 @@ func (s *Server) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if err := s.loadQuorumSecurity(); err != nil {
+		return err
+	}
+	if err := s.refuseApache(); err != nil {
 		return err
 	}
 	store, err := storage.Open(s.storageOptions())

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/server/internal/apacheproc"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/replaced"
@@ -24,8 +26,7 @@ var ErrInUse = errors.New("a server uses the directory")
 const apachePID = "zookeeper_server.pid"
 
 // lockDirs locks data directories (the parents of version-2) against servers of this project. It
-// returns an error if such a server has the lock, or if an Apache server runs according to its pid
-// file.
+// returns an error if such a server has the lock, or if an Apache server runs on one of them.
 func lockDirs(fsys disk.FS, dirs []string) (release func(), err error) {
 	var locks []io.Closer
 	release = func() {
@@ -48,7 +49,21 @@ func lockDirs(fsys disk.FS, dirs []string) (release func(), err error) {
 		}
 		locks = append(locks, l)
 	}
+	for _, dir := range dirs { // after the locks, so that a server of this project gets the error above
+		if pid := apacheProcess(fsys, dir); pid != 0 {
+			release()
+			return nil, fmt.Errorf("%w: Apache ZooKeeper runs on %s as process %d; stop it first", ErrInUse, dir, pid)
+		}
+	}
 	return release, nil
+}
+
+// apacheProcess returns the pid of an Apache server that runs on a data directory, with or without a pid file, or 0.
+func apacheProcess(fsys disk.FS, dir string) int {
+	if _, isReal := fsys.(disk.OS); !isReal {
+		return 0
+	}
+	return cmp.Or(apacheproc.Configured(dir), apacheproc.Writing(dir))
 }
 
 // runningApache returns the pid in an Apache server's pid file. It returns 0 if that process has

@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/ensemble"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A zkctl server with a damaged log rejoins an ensemble with Apache servers.
@@ -55,6 +57,55 @@ func rejoinMixed(t *testing.T, leads, other kind) {
 	e.WaitAll()
 	sameTrees(t, e)
 	checkDigests(t, e)
+}
+
+// Apache's server takes no lock, and has no pid file here, as under systemd. No repair, and no zkctl server, may change
+// its files while it runs.
+func TestRepairsRefuseRunningApache(t *testing.T) {
+	sample.Case(t, true)
+	e := newKinds(t, []kind{apache, ours, ours}).start(t)
+	e.Stop(1)
+	leader := e.WaitLeader(1)
+	zooCfg, data, logs := filepath.Join(e.Dir(1), "zoo.cfg"), filepath.Join(e.Dir(1), "zkdata"), filepath.Join(e.Dir(1), "zkdatalog")
+	rejoin := []string{"server", "rejoin", "--config", zooCfg, "--servers", e.Addr(2), "--servers", e.Addr(3), "--yes"}
+	backups := t.TempDir()
+	cli.Must(t, "snapshot", "create", "--to", backups, data, logs)
+	files := func() []string { return slices.Concat(inOrder(t, e.Dir(1), "snapshot"), inOrder(t, e.Dir(1), "log")) }
+	refused := func(when string) {
+		t.Helper()
+		before := files()
+		for _, args := range [][]string{
+			rejoin,
+			{"server", "start-foreground", "--config", zooCfg},
+			{"server", "force-new-ensemble", "--config", zooCfg, "--yes"},
+			{"server", "force-new-ensemble", "--config", zooCfg, "--yes", "--expire-sessions"},
+			{"server", "restore", "--config", zooCfg, "--history", "7", "--yes", testutil.GlobOne(t, filepath.Join(backups, "snapshot.*"))},
+			{"txnlog", "cut", "--zxid", "0x100000001", "--yes", data, logs},
+		} {
+			out, err := cli.Output(t, args...)
+			if err == nil || !strings.Contains(out, fmt.Sprintf("as process %d; stop it first", e.PID(1))) || strings.Contains(out, "zkctl server stop") {
+				t.Fatalf("%s, zkctl %s: %v\n%s", when, strings.Join(args, " "), err, out)
+			}
+		}
+		after := files()
+		if gone := slices.DeleteFunc(before, func(file string) bool { return slices.Contains(after, file) }); len(gone) > 0 {
+			t.Fatalf("%s, the refused commands moved %v", when, gone)
+		}
+	}
+	e.Restart(1)
+	e.WaitServing(1)
+	refused("after its start")
+	createMany(t, dial(t, e.Addr(leader)), "/before", 5)
+	e.WaitLevel()
+	refused("with an open log")
+
+	e.Stop(1)
+	if out, err := cli.Output(t, rejoin...); err != nil || !strings.Contains(out, "Apache ZooKeeper, start it as usual") {
+		t.Fatalf("rejoin after the stop: %v\n%s", err, out)
+	}
+	e.Restart(1)
+	e.WaitAll()
+	sameTrees(t, e)
 }
 
 // damage flips a bit in the middle of a server's newest log that has transactions. It also removes the later snapshots,

@@ -28,6 +28,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/daemon"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 // serverOptions are the flags of the commands under `zkctl server`.
@@ -87,6 +88,9 @@ func (o *serverOptions) loadNamed(c *cli.Context) (*config.Config, error) {
 func (o *serverOptions) remedy(err error) string {
 	switch {
 	case errors.Is(err, inspect.ErrInUse):
+		if pid, _ := daemon.Running(o.pidFile); pid == 0 && !errors.Is(err, disk.ErrLocked) { // it has neither lock, so it is Apache's
+			return "stop Apache ZooKeeper with its service manager, or with zkctl stop --only NAME -i hosts.yaml, and run this command again"
+		}
 		return "zkctl server stop --config " + shellquote.Word(o.config)
 	case errors.Is(err, fs.ErrPermission):
 		return target.AsRoot

@@ -147,8 +147,13 @@ func writeRejoined(w io.Writer, r *Rejoined) error {
 		fmt.Fprintf(w, "Set aside %s. You can delete them when this server follows again.\n", humanize.Count(len(r.Kept), "file"))
 	}
 	_, err := fmt.Fprintf(w, "Its next start copies the state from the leader; until then it has no vote. Now: %s\n", r.Next)
+	if err == nil && strings.HasPrefix(r.Next, startOwnServer) {
+		_, err = fmt.Fprintln(w, "If this is a server of Apache ZooKeeper, start it as usual instead. It votes at once, so keep the other servers running until it follows.")
+	}
 	return err
 }
+
+const startOwnServer = "zkctl server start --config "
 
 // NextCommand returns the command that starts a server. It depends on the first line of
 // zoo.cfg, which zkctl install writes.
@@ -161,7 +166,7 @@ func NextCommand(path string) string {
 			return "zkctl start --only " + shellquote.Word(name) + " -i hosts.yaml, on the machine that has the inventory of " + shellquote.Word(strings.TrimSuffix(ensemble, "."))
 		}
 	}
-	return "zkctl server start --config " + shellquote.Word(path)
+	return startOwnServer + shellquote.Word(path)
 }
 
 // makeVersionDirs creates version-2 on an empty or new disk.
