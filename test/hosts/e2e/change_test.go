@@ -151,11 +151,11 @@ func powerCutMidway(t *testing.T, w *world) {
 	})
 }
 
-// tidy checks that no partly written file is left on a host.
+// tidy checks that no partly written file is left on a host. A running server may be writing zkctl.served.tmp just now.
 func (w *world) tidy(t *testing.T) {
 	t.Helper()
 	for _, h := range w.Servers {
-		wantIn(t, h, "", `find /usr/local /etc /var/lib/zkctl -name '*.tmp*' -o -name '.zkctl.lock' -o -name '*.zkctl-*'`)
+		wantIn(t, h, "", `find /usr/local /etc /var/lib/zkctl -name '*.tmp*' ! -name zkctl.served.tmp -o -name '.zkctl.lock' -o -name '*.zkctl-*'`)
 	}
 }
 

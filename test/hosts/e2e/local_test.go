@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -77,14 +79,39 @@ func listing(t *testing.T, home string) string {
 		if err != nil || e.IsDir() {
 			return err
 		}
+		if strings.HasSuffix(path, ".log") || strings.Contains(path, "zkctl.served") { // a server may have renamed it by now
+			return nil
+		}
 		info, err := e.Info()
-		if err != nil || strings.HasSuffix(path, ".log") || strings.Contains(path, "zkctl.served") { // running servers write these
+		if err != nil {
 			return err
 		}
 		_, err = fmt.Fprintf(&b, "%s %v %v\n", strings.TrimPrefix(path, home), info.Mode(), info.ModTime())
 		return err
 	}))
 	return b.String()
+}
+
+// TestListingDuringWrites lists a directory in which a file is replaced again and again, as a server replaces zkctl.served.
+func TestListingDuringWrites(t *testing.T) {
+	dir := t.TempDir()
+	testutil.WriteFile(t, filepath.Join(dir, "myid"), "1", 0o600)
+	want, served := listing(t, dir), filepath.Join(dir, "zkctl.served")
+	var writer sync.WaitGroup
+	t.Cleanup(writer.Wait)
+	writer.Go(func() {
+		for t.Context().Err() == nil {
+			if err := errors.Join(os.WriteFile(served+".tmp", nil, 0o600), os.Rename(served+".tmp", served)); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	for range 2000 {
+		if got := listing(t, dir); got != want {
+			t.Fatalf("the listing is %q, want %q", got, want)
+		}
+	}
 }
 
 // TestInventoryFaults checks that all faults of an inventory are reported at
