@@ -14,7 +14,8 @@ import (
 func TestTrials(t *testing.T) {
 	t.Parallel()
 	t.Run("systemd", func(t *testing.T) {
-		playBare(t, testbed.Systemd, 1, []scene{{name: "below usr", run: jobsBelowUsr}, {name: "faults", run: unitFaults}, {name: "places", run: jobsAnywhere}, {name: "late mount", run: lateMount}})
+		playBare(t, testbed.Systemd, 1, []scene{{name: "below usr", run: jobsBelowUsr}, {name: "faults", run: unitFaults},
+			{name: "slow journal", run: slowJournal}, {name: "places", run: jobsAnywhere}, {name: "late mount", run: lateMount}})
 	})
 	t.Run("cron", func(t *testing.T) {
 		playBare(t, testbed.Plain, 1, []scene{{name: "faults", run: cronFaults}, {name: "crontab", run: rootCrontab}})
@@ -96,6 +97,24 @@ func unitFaults(t *testing.T, w *world) {
 	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), "try the purge and the backup")
 	w.wantPIDs(t, pids)
 	w.jobsWork(t, dir)
+}
+
+// slowJournal pauses journald during starts that fail. The process that reports the reason has ended when journald reads the
+// report, so journald cannot tell its unit.
+func slowJournal(t *testing.T, w *world) {
+	h, inv := w.Servers[0], w.inventory(t, inventorySpec{})
+	undo(t, w.Servers, "systemctl kill -s CONT systemd-journald; rm /etc/systemd/system/journal@.service")
+	execIn(t, h, `printf '[Service]\nType=oneshot\nExecStart=/bin/systemctl kill -s %%i systemd-journald\n' >/etc/systemd/system/journal@.service`)
+	const paused = "\n[Unit]\nWants=journal@STOP.service journal@CONT.service\nAfter=journal@STOP.service\nBefore=journal@CONT.service"
+
+	w.dropIn(t, "", "ReadWritePaths=/missing\nRestart=no"+paused)
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "start "+h.Name, "/missing", "sandbox")
+	w.dropIn(t, "", "")
+	execIn(t, h, "systemctl daemon-reload")
+
+	w.dropIn(t, "-purge", "User=missing"+paused)
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the purge of "+h.Name, "step USER")
+	w.dropIn(t, "-purge", "")
 }
 
 // jobsAnywhere installs in places that a sandbox protects or hides, also behind symbolic links.

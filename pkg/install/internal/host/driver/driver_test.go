@@ -221,7 +221,7 @@ func (c conn) Run(ctx context.Context, cmd transport.Command) (res transport.Res
 	switch argv := cmd.Argv; {
 	case argv[0] == "systemctl":
 		out, err = s.systemctl(argv[1])
-	case argv[0] == "journalctl":
+	case slices.Contains(argv, JournalScript):
 		out = s.journal.String()
 	case argv[0] == "update-rc.d":
 		s.enabled = argv[2] == "defaults"

@@ -56,7 +56,7 @@ case $help in *` + trial.Variable + `*) ;; *) exit 71 ;; esac
 `
 
 // UnitTrialScript starts the unit $2 as a trial, which it learns from the file $3. If the unit fails, the script prints its journal.
-const UnitTrialScript = knowsTrials + `unit=$2 file=$3 waited=0
+const UnitTrialScript = knowsTrials + unitJournal + `unit=$2 file=$3 waited=0
 has() { systemctl show "$unit" | grep -qF "$1"; }
 ! has NeedDaemonReload=yes || systemctl daemon-reload || exit 1
 has "=$file " || { echo "$unit does not read $file: it is masked, or a drop-in resets EnvironmentFile=" >&2; exit 1; }
@@ -70,8 +70,7 @@ echo "` + trial.Variable + `=` + trial.Until + `$(($(date +%s) + 600))" >"$file"
 systemctl start "$unit"; status=$?
 rm -f "$file"
 if [ $status -ne 0 ]; then
-  journalctl --sync 2>/dev/null
-  journalctl -u "$unit" --since "$since" -n 30 --no-pager -o cat >&2
+  unit_journal "$unit" --since "$since" -n 30 >&2
   exit 1
 fi
 ! has ConditionResult=no || { echo "systemd skips $unit, because a condition is not met" >&2; exit 1; }`

@@ -8,6 +8,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
+	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/templates"
 )
 
@@ -22,6 +23,19 @@ type Unit struct {
 	Version  int      // of systemd; 0 if unknown
 }
 
+// unitJournal defines a shell function that prints the messages of the unit $1. Further arguments are for journalctl.
+// It does not use journalctl -u, which can miss "Failed at step": the process that writes this line exits at once, and after
+// that journald cannot look up its unit. The line still names the unit in its field UNIT.
+const unitJournal = `unit_journal() (
+  unit=$1; shift
+  journalctl --sync 2>/dev/null
+  journalctl --no-pager -o cat "$@" "_SYSTEMD_UNIT=$unit" + "UNIT=$unit"
+)
+`
+
+// JournalScript prints the last messages of the unit $1.
+const JournalScript = unitJournal + `unit_journal "$1" -n 15`
+
 // Start implements [Driver].
 func (u Unit) Start(ctx context.Context) error {
 	name := u.Server.Service.Name + ".service"
@@ -29,7 +43,7 @@ func (u Unit) Start(ctx context.Context) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	said, _ := u.Host.Output(ctx, "journalctl", "-u", name, "-n", "15", "--no-pager", "-o", "cat") // it only adds to the error
+	said, _ := u.Host.Output(ctx, transport.Script("read the journal", JournalScript, name)...) // it only adds to the error
 	if line := failureIn(said); line != "" {
 		err = fmt.Errorf("%s: %w", line, err)
 	}
