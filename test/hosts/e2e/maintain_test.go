@@ -263,8 +263,7 @@ func sharedMachine(t *testing.T, w *world) {
 		return fmt.Sprintf("  - {name: %s, address: %s, paths: {baseDir: /opt/zk}, ports: {client: 2182, quorum: 2889, election: 3889}}\n", name, h.Addr)
 	}
 	h1, h2 := w.Servers[0], w.Servers[1]
-	// Without fastFailover only the leader opens its quorum port, so the fixture would take a new leader's port for a new opening.
-	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{fastFailover: true}.text(w.Servers)+second("a", h1)+second("b", h2))
+	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{}.text(w.Servers)+second("a", h1)+second("b", h2))
 	w.OK(t, "install", "-i", five, "--yes")
 	w.resetTally(t)
 	wr := w.StartWriter(t)
