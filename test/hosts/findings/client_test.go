@@ -1,10 +1,8 @@
 package findings
 
 import (
-	"errors"
+	"context"
 	"testing"
-
-	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -23,26 +21,39 @@ func connect(n int) action {
 	}
 }
 
-// load starts n writers, which use one session and write as fast as they get answers.
-func (s *scene) load(t *testing.T, n int, hosts ...*testbed.Host) {
+// load starts n writers, which use one session and write size bytes as fast as they get answers.
+func (s *scene) load(t *testing.T, n, size int, hosts ...*testbed.Host) {
 	t.Helper()
 	conn, _ := s.Connect(t, hosts)
 	s.clients = append(s.clients, conn)
 	const path = "/load"
 	hostclient.Create(t, conn, path, nil)
+	data := make([]byte, size)
+	var ctx context.Context
+	ctx, s.stopLoad = context.WithCancel(t.Context())
 	for range n {
 		go func() {
-			for {
-				if _, err := conn.Set(path, nil, -1); errors.Is(err, zk.ErrClosing) || errors.Is(err, zk.ErrConnectionClosed) && conn.State() == zk.StateDisconnected {
-					return
-				}
+			for ctx.Err() == nil {
+				_, _ = conn.Set(path, data, -1) // only the load matters
 			}
 		}()
 	}
 }
 
-// disconnect closes all sessions.
+// catchUp waits until a write has passed through each server. TCP may need some seconds after the repair of a link.
+func catchUp(t *testing.T, s *scene) {
+	t.Helper()
+	for _, h := range s.Servers {
+		s.Fill(t, 0, 0, h)
+	}
+}
+
+// disconnect closes all sessions. The writers stop first: on a closed session they would spin, and starve the testbed's relays,
+// which run in this process.
 func disconnect(_ *testing.T, s *scene) {
+	if s.stopLoad != nil {
+		s.stopLoad()
+	}
 	for _, conn := range s.clients {
 		conn.Close()
 	}

@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -168,18 +169,17 @@ func loadFaults() []fault {
 			s.Fill(t, 0, 900000, s.h)
 		}, stays: "the large znode is still there", until: restart},
 		{code: doctor.RequestsWait, cause: steps(patient, func(t *testing.T, s *scene) {
-			s.load(t, 900, s.leader)
+			s.load(t, 900, 0, s.leader)
 			for _, o := range s.Others(s.leader) { // after a round trip of 3 s, doctor would take the ports for closed
 				must(t, s.Shape(t.Context(), s.leader.Name, o.Name, testbed.Shape{Delay: 700 * time.Millisecond}))
 			}
 			s.h = s.leader
-		}), person: steps(disconnect, heal), until: usualSettings},
-		{code: doctor.Lags, cause: steps(patient, func(t *testing.T, s *scene) {
-			// One large write blocks the leader's stream. The follower's own packets must pass, or it leaves after 10 s.
-			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{MTU: 500}))
-			s.Fill(t, 1, 1000, s.leader)
-			s.load(t, 300, s.Others(s.h)...)
-		}), person: steps(disconnect, heal), until: usualSettings},
+		}), person: steps(disconnect, heal, catchUp), until: usualSettings},
+		{code: doctor.Lags, cause: steps(smallBuffers, patient, func(t *testing.T, s *scene) {
+			// The leader's stream carries about 64 KiB a second. It must lose nothing, or the link ends after 10 s.
+			must(t, s.Shape(t.Context(), s.leader.Name, s.h.Name, testbed.Shape{Delay: 500 * time.Millisecond}))
+			s.load(t, 300, 200, s.Others(s.h)...)
+		}), person: steps(disconnect, heal, catchUp), until: usualSettings},
 	}
 }
 
@@ -299,6 +299,18 @@ func patient(t *testing.T, s *scene) {
 	}
 	s.reinstall(t, extra)
 	s.leader, s.h = s.Roles(t, inv)
+}
+
+// smallBuffers keeps the send buffers of new connections from growing, until the case ends.
+func smallBuffers(t *testing.T, s *scene) {
+	const file = "/proc/sys/net/ipv4/tcp_wmem"
+	for _, h := range s.Servers {
+		usual := execIn(t, h, `cat "$1" && echo 4096 16384 16384 >"$1"`, file)
+		t.Cleanup(func() {
+			_, err := h.Exec(context.WithoutCancel(t.Context()), "sh", "-c", `echo "$2" >"$1"`, "sh", file, usual)
+			must(t, err)
+		})
+	}
 }
 
 func usualSettings(t *testing.T, s *scene) { s.reinstall(t, nil) }

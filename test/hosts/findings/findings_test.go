@@ -53,6 +53,7 @@ type scene struct {
 	h, leader *testbed.Host
 	expected  []string // findings, as "code severity server"
 	clients   []*zk.Conn
+	stopLoad  func()
 }
 
 // expect adds a finding that belongs to the fault. on is nil for one about the whole ensemble.
