@@ -2,6 +2,7 @@ package applications
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -180,6 +181,21 @@ func (k *kafka) roll(t *testing.T, settings string) {
 	}
 }
 
+// startController starts the KRaft controller, and waits until it listens. A broker forwards a request to it for only 30 s,
+// and a JVM on a busy machine takes longer to start.
+func (k *kafka) startController(t *testing.T, address, config string) *process {
+	t.Helper()
+	controller := k.start(t, "controller", "kafka.Kafka", config)
+	eventually(t, "the controller's port", func() error {
+		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	return controller
+}
+
 // stallMigration causes the error that docs/connect.md describes. If a connection closes before the answer to a write, the
 // controller repeats the write with the old version of /migration, and never reads the new one. A closing restart does that
 // only by chance. A write from another client has the same effect each time.
@@ -215,7 +231,7 @@ func TestKafkaToKRaft(t *testing.T) {
 	if format.wait(t); !format.cmd.ProcessState.Success() {
 		t.Fatal("the controller's storage was not formatted")
 	}
-	controller := k.start(t, "controller", "kafka.Kafka", config)
+	controller := k.startController(t, address, config)
 	k.roll(t, migrating+"inter.broker.protocol.version=3.9\n")
 	c := w.session(t)
 	eventually(t, "KRaft has the metadata", func() error {
@@ -232,14 +248,14 @@ func TestKafkaToKRaft(t *testing.T) {
 		w.zkctl(t, closingRestart+" --yes")
 		w.stallMigration(t, controller)
 		controller.end(t, syscall.SIGTERM)
-		controller = k.start(t, "controller", "kafka.Kafka", config)
+		controller = k.startController(t, address, config)
 	})
 	k.driver.do(t, "create copied 7")
 	w.awaitChildren(t, "/kafka/brokers/topics/copied/partitions", 7)
 
 	k.roll(t, quorum+"process.roles=broker\n")
 	controller.end(t, syscall.SIGTERM)
-	k.start(t, "controller", "kafka.Kafka", w.write(t, "controller.properties", own+quorum))
+	k.startController(t, address, w.write(t, "controller.properties", own+quorum))
 	w.zkctl(t, "uninstall --yes")
 	k.driver.do(t, "work")
 	verify(t, k.driver)
