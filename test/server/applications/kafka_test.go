@@ -2,7 +2,6 @@ package applications
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -183,11 +182,11 @@ func (k *kafka) roll(t *testing.T, settings string) {
 
 // startController starts the KRaft controller, and waits until it listens. A broker forwards a request to it for only 30 s,
 // and a JVM on a busy machine takes longer to start.
-func (k *kafka) startController(t *testing.T, address, config string) *process {
+func (k *kafka) startController(t *testing.T, w *world, address, config string) *process {
 	t.Helper()
 	controller := k.start(t, "controller", "kafka.Kafka", config)
 	eventually(t, "the controller's port", func() error {
-		conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+		conn, err := w.Controller().Dial(t.Context(), "tcp", address)
 		if err != nil {
 			return err
 		}
@@ -231,7 +230,7 @@ func TestKafkaToKRaft(t *testing.T) {
 	if format.wait(t); !format.cmd.ProcessState.Success() {
 		t.Fatal("the controller's storage was not formatted")
 	}
-	controller := k.startController(t, address, config)
+	controller := k.startController(t, w, address, config)
 	k.roll(t, migrating+"inter.broker.protocol.version=3.9\n")
 	c := w.session(t)
 	eventually(t, "KRaft has the metadata", func() error {
@@ -248,14 +247,14 @@ func TestKafkaToKRaft(t *testing.T) {
 		w.zkctl(t, closingRestart+" --yes")
 		w.stallMigration(t, controller)
 		controller.end(t, syscall.SIGTERM)
-		controller = k.startController(t, address, config)
+		controller = k.startController(t, w, address, config)
 	})
 	k.driver.do(t, "create copied 7")
 	w.awaitChildren(t, "/kafka/brokers/topics/copied/partitions", 7)
 
 	k.roll(t, quorum+"process.roles=broker\n")
 	controller.end(t, syscall.SIGTERM)
-	k.startController(t, address, w.write(t, "controller.properties", own+quorum))
+	k.startController(t, w, address, w.write(t, "controller.properties", own+quorum))
 	w.zkctl(t, "uninstall --yes")
 	k.driver.do(t, "work")
 	verify(t, k.driver)
