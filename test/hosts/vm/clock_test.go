@@ -18,7 +18,8 @@ const (
 	sessionTimeout = 15 * time.Second
 	year           = 365 * 24 * time.Hour
 
-	// The logs are in the guest's memory, which has room for 64 MiB of each. At this pace, they grow by about 16 MB a minute.
+	// The logs are in the guest's memory. Each preallocates 64 MiB, and there is room for twice that.
+	// At this pace, they grow by about 16 MB a minute.
 	writePause = 50 * time.Millisecond
 )
 

@@ -117,7 +117,7 @@ func newBareGuest(t *testing.T, script string, qemuArgs ...string) *guest {
 	t.Cleanup(func() { testutil.Must(t, sw.Close()) })
 	init := "ip link set lo up\nip addr add " + guestAddr + "/24 dev eth0\nip link set eth0 up\n" + script + "\necho booted\nexec sh"
 	files := map[string]string{"zkctl": string(testutil.ReadFile(t, cli.Binary(t)))}
-	return newGuest(t, sw.Node(0), init, "", files, append(qemuArgs, "-m", "512")...)
+	return newGuest(t, sw.Node(0), init, "", files, append(qemuArgs, "-m", "1024")...)
 }
 
 func (g *guest) powerOn(t *testing.T) {
