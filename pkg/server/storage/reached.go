@@ -53,13 +53,15 @@ func (r reached) String() string {
 
 func parseReached(text string) (r reached, err error) {
 	for i, line := range strings.Split(text, "\n") {
-		var a epochStart
+		var log uint64 // a file name has no sign
 		switch {
 		case i > 0:
-			_, err = fmt.Sscanf(line, "log.%x after 0x%x", &a.log, &a.last)
-			r.epochStarts = append(r.epochStarts, a)
+			var last int64
+			_, err = fmt.Sscanf(line, "log.%x after 0x%x", &log, &last)
+			r.epochStarts = append(r.epochStarts, epochStart{int64(log), last})
 		case strings.Contains(line, " "):
-			_, err = fmt.Sscanf(line, "0x%x log.%x", &r.last, &r.log)
+			_, err = fmt.Sscanf(line, "0x%x log.%x", &r.last, &log)
+			r.log = int64(log)
 		default:
 			_, err = fmt.Sscanf(line, "0x%x", &r.last)
 		}

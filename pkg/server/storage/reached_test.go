@@ -164,6 +164,9 @@ func TestRemovedFilesAreNotMissing(t *testing.T) {
 func FuzzReached(f *testing.F) {
 	f.Add("0x100000009 log.200000001\nlog.1 after 0x0\nlog.200000001 after 0x100000009")
 	f.Add("0x0")
+	f.Add("0x1\nlog.-1 after 0x1")
+	f.Add("0x1 log.-1")
+	f.Add("0x1 log.ffffffffffffffff\nlog.8000000000000001 after 0x1")
 	f.Fuzz(func(t *testing.T, text string) {
 		r, err := parseReached(text)
 		if err != nil {
