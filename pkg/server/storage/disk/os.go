@@ -213,8 +213,12 @@ func (o *osFile) Allocate(size int64) error {
 	if err != nil || have >= size {
 		return err
 	}
-	if reserve(o.f, size) == nil {
+	if reserve(o.f, have, size) == nil {
 		return nil
+	}
+	// After a failure, ext4 keeps what it has reserved so far. Other files need that space.
+	if err := o.f.Truncate(have); err != nil {
+		return err
 	}
 	return o.f.Truncate(size)
 }

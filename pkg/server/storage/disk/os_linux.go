@@ -12,8 +12,13 @@ func datasync(f *os.File) error {
 	return retry(func() error { return unix.Fdatasync(int(f.Fd())) })
 }
 
-// reserve extends a file to size with allocated blocks that read as zeros.
-func reserve(f *os.File, size int64) error {
+// reserve extends a file of the length have to size, with allocated blocks that read as zeros.
+// It does not try if they cannot fit: fallocate would fill the disk before it fails.
+func reserve(f *os.File, have, size int64) error {
+	var st unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &st) == nil && st.Bavail*uint64(st.Bsize) < uint64(size-have) {
+		return unix.ENOSPC
+	}
 	return retry(func() error { return unix.Fallocate(int(f.Fd()), 0, 0, size) })
 }
 

@@ -13,4 +13,4 @@ func writeBack(*os.File, int64, int64) error { return nil }
 
 func dropCache(*os.File, int64, int64) {}
 
-func reserve(*os.File, int64) error { return errors.ErrUnsupported }
+func reserve(*os.File, int64, int64) error { return errors.ErrUnsupported }
