@@ -106,7 +106,9 @@ func secured(t *testing.T, edit string) (w *world, password string) {
 // adopted returns an ensemble of Apache's servers with an inventory.
 func adopted(t *testing.T, layout apachebed.Layout) *world {
 	t.Helper()
-	w := newWorld(t, apachebed.Start(t, apachebed.Options{Layout: layout, ByAddress: true, Config: []string{"tickTime=2000"}}).Fixture)
+	// initLimit counts ticks. A server that is elected and gets no follower waits that long before it votes again.
+	config := []string{"tickTime=2000", "initLimit=10"}
+	w := newWorld(t, apachebed.Start(t, apachebed.Options{Layout: layout, ByAddress: true, Config: config}).Fixture)
 	w.Expect(t, 0, "zkctl adopt root@"+w.Servers[0].Addr.String()+" >hosts.yaml")
 	w.learnServers(t)
 	return w
