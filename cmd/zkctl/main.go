@@ -20,7 +20,7 @@ import (
 )
 
 // version is the number of this release, or that of the next one with -dev. The Makefile reads this line.
-var version = "v0.6.0"
+var version = "v0.7.0-dev"
 
 // The linker sets these variables (see the Makefile). Empty ones are filled in from
 // Go's build information.

@@ -12,7 +12,9 @@ import (
 )
 
 // Releases returns the commits of the released versions, oldest first.
-func Releases() []string { return []string{"82bbaf7", "bddf668", "39cc7d85", "0a0c0bc3", "a1f1d5de"} }
+func Releases() []string {
+	return []string{"82bbaf7", "bddf668", "39cc7d85", "0a0c0bc3", "a1f1d5de", "350ff35c"}
+}
 
 // buildRelease compiles commit $1 in directory $2 to the file $3. With -trimpath, the build
 // cache does not depend on that directory.
