@@ -205,6 +205,8 @@ var keys = []Key{
 	{Name: "quorum.auth.learner.saslLoginContext", Type: Text, From: File, Since: "3.4.10"},
 	{Name: "quorum.auth.server.saslLoginContext", Type: Text, From: File, Since: "3.4.10"},
 	{Name: "quorum.auth.kerberos.servicePrincipal", Type: Text, From: File, Since: "3.4.10"},
+	{Name: "quorum.auth.jaasFile", Type: Text, Since: Never, Unseen: true},
+	{Name: "quorum.checkAddress", Type: Bool, Since: Never, Unseen: true},
 
 	// Limits
 	{Name: "connection_throttle_tokens", Type: Int, Since: "3.6.0", Min: minInt, Hex: true, Invalid: UseDefault},

@@ -84,6 +84,9 @@ func (f *Facts) readSecrets(ctx context.Context, h transport.Host) error {
 		text, _ := h.ReadFile(ctx, login) // a server that runs could read it
 		files = append(append(files, login), s.readJAAS(text)...)
 	}
+	if login := s.Config.QuorumAuth.JAASFile; login != "" {
+		files = append(files, login)
+	}
 	argv := transport.Script("look for readable secrets", readableScript, fmt.Sprintf("/proc/%d/cwd", f.PID))
 	res, err := h.Run(ctx, transport.Command{Argv: append(argv, slices.Compact(slices.Sorted(slices.Values(files)))...), Reads: true})
 	s.Readable = strings.FieldsFunc(string(res.Stdout), func(r rune) bool { return r == '\n' })

@@ -74,7 +74,7 @@ func (s *Server) loadSASL(cfg *auth.Config) error {
 		return err
 	}
 	section, ok := file.Section(context)
-	if !ok && s.cfg.QuorumAuth.EnableSasl {
+	if !ok && s.cfg.QuorumAuth.EnableSasl && s.cfg.QuorumAuth.JAASFile == "" {
 		return nil // the file is for servers
 	}
 	if !ok {

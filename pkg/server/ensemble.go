@@ -43,7 +43,7 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		Empty: r.Empty, MayFound: c.DBAutocreate, Origin: zab.Origin(r.Origin), NewDatabase: newDatabase(r), KeepOrigin: s.keepOrigin,
 		WindowCount: c.CommitLogCount, WindowBytes: windowBytes(c), MaxPacket: int(requestMemory(c)), QueueBytes: 2 * int(requestMemory(c)),
 		ReadOnly: c.ReadOnlyModeEnabled, BindTries: c.ElectionPortBindRetry, NotifyMin: c.MinNotificationInterval,
-		SASL: s.quorumSASL, TLS: s.quorumTLS(), History: s.history(), ForceSnap: c.ForceSnapshotSync,
+		SASL: s.quorumSASL, CheckAddress: c.QuorumCheckAddress, TLS: s.quorumTLS(), History: s.history(), ForceSnap: c.ForceSnapshotSync,
 		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved,
 		NoticeFor: s.recoveries.noticeFor, HearNotice: s.recoveries.hear,
 		HoldsClients: s.pipeline.Resuming, Rank: c.LeaderPriority - preference.Default, Locked: func() bool { return c.File != "" && runlock.Held(c.File) },

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -57,10 +58,11 @@ func (s *Server) newQuorumSASL() (*quorum.SASL, error) {
 	if !q.EnableSasl {
 		return nil, nil //nolint:nilnil // nil disables SASL
 	}
-	if s.cfg.SASL.JAASFile == "" {
+	location := cmp.Or(q.JAASFile, s.cfg.SASL.JAASFile)
+	if location == "" {
 		return nil, errors.New("quorum.auth.enableSasl=true, and java.security.auth.login.config names no file with users and passwords")
 	}
-	file, err := jaas.Load(s.cfg.SASL.JAASFile)
+	file, err := jaas.Load(location)
 	if err != nil {
 		return nil, err
 	}

@@ -278,6 +278,9 @@ type Config struct {
 	// FastFailover lets zkctl's servers replace a leader that is silent, or whose disk hangs, before
 	// syncLimit. Key fastFailover, which Apache does not have. Default true.
 	FastFailover bool
+	// QuorumCheckAddress keeps out a server that has the id of a member, but is not at its address. Key
+	// quorum.checkAddress, which Apache does not have. Default false.
+	QuorumCheckAddress bool
 	// LeaderPriority, from 0 to 100, makes a leader hand over to a voter with a higher one. Key leaderPriority, which Apache
 	// does not have. Default 1.
 	LeaderPriority int

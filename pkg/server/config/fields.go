@@ -41,6 +41,7 @@ func (c *Config) fields() map[string]field {
 		"readonlymode.enabled":          boolean(&c.ReadOnlyModeEnabled),
 		"clientHoldTime":                millis(&c.ClientHoldTime),
 		"fastFailover":                  boolean(&c.FastFailover),
+		"quorum.checkAddress":           boolean(&c.QuorumCheckAddress),
 		preference.Setting:              number(&c.LeaderPriority),
 		"clientPortListenBacklog":       number(&c.ClientPortListenBacklog),
 		"maxClientCnxns":                number(&c.MaxClientCnxns),
@@ -121,6 +122,7 @@ func (c *Config) fields() map[string]field {
 		"quorum.auth.serverRequireSasl":            boolean(&c.QuorumAuth.ServerRequireSasl),
 		"quorum.auth.learner.saslLoginContext":     text(&c.QuorumAuth.LearnerContext),
 		"quorum.auth.server.saslLoginContext":      text(&c.QuorumAuth.ServerContext),
+		"quorum.auth.jaasFile":                     text(&c.QuorumAuth.JAASFile),
 		"quorum.auth.kerberos.servicePrincipal":    text(&c.QuorumAuth.ServicePrincipal),
 
 		"connection_throttle_tokens":                number(&conn.Tokens),

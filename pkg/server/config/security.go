@@ -127,6 +127,9 @@ type QuorumAuth struct {
 	// ServicePrincipal is the Kerberos principal of servers. Key
 	// quorum.auth.kerberos.servicePrincipal. Default zkquorum/localhost.
 	ServicePrincipal string
+	// JAASFile has the two login contexts, if they are not in the file for clients. Key
+	// quorum.auth.jaasFile, which Apache does not have.
+	JAASFile string
 }
 
 // Admin is the AdminServer. Keys admin.*. Source: JettyAdminServer.java, Commands.java.

@@ -129,6 +129,8 @@ func (p *Peer) greet(a *acceptor, raw net.Conn, number uint64) {
 	}
 	info, packet, err := parseRegistration(first, err)
 	if err == nil {
+		packet.From, packet.Database, packet.Sender, packet.Source = zab.Sid(info.sid), info.database, info.sender, hostOf(conn.RemoteAddr())
+		packet.Elsewhere = p.election.isElsewhere(packet)
 		select {
 		case <-*a.leads.Load():
 		case <-time.After(dialLimit):
@@ -222,7 +224,7 @@ func (p *Peer) admit(a *acceptor, number uint64, conn *timedConn, in *bufio.Read
 		a.anonymous--
 		sid = a.anonymous
 	}
-	first.From, first.Database, first.Sender, first.Source = sid, info.database, info.sender, hostOf(conn.RemoteAddr())
+	first.From = sid
 	if _, err := p.zab.Screen(first); err != nil {
 		p.log.Log(p.ctx, p.complaints.level(first.Source), "learner refused", "from", conn.RemoteAddr().String(), "err", err)
 		_ = conn.Close()

@@ -39,6 +39,9 @@ type Config struct {
 
 	SASL *SASL // nil: servers do not authenticate to each other
 	TLS  *TLS  // nil: neither port knows TLS
+	// CheckAddress refuses a server of zkctl that has the id of a member, but is not at its address (quorum.checkAddress).
+	CheckAddress bool
+	run          uint64 // see [zab.Config.Run]
 
 	// What the disk holds, see zab.Config.
 	Epochs   zab.Epochs
@@ -226,7 +229,7 @@ func (c Config) zab() zab.Config {
 		run = max(rand.Uint64(), 1)
 	}
 	return zab.Config{
-		Run: run, Heartbeat: int((c.Heartbeat + c.Tick - 1) / c.Tick), Roster: c.Roster, Rank: c.Rank, HoldsClients: c.HoldsClients,
+		Run: run, Answers: c.CheckAddress, Heartbeat: int((c.Heartbeat + c.Tick - 1) / c.Tick), Roster: c.Roster, Rank: c.Rank, HoldsClients: c.HoldsClients,
 		Empty: c.Empty, MayFound: c.MayFound, Alone: alone, Origin: c.Origin, Served: zabOf(c.Served), ServedNext: zabOf(c.ServedNext), NewDatabase: c.NewDatabase,
 		Self: c.Self, Ensemble: members.Ensemble,
 		Reconfig: c.Reconfig != nil, Version: members.Version, Addresses: members.Addresses, Text: members.Text, InForce: inForce, Next: next,

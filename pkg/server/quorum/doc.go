@@ -29,6 +29,7 @@
 //	notification.go  the bytes of the election port
 //	election.go      connections of the election port; correspondent.go: one server's
 //	duplicates.go    connections of a second server with a member's sid; identity.go: the bytes
+//	address.go       whether a server is at the address of the member whose sid it has
 //	notices.go       messages to servers that a recovery has given up
 //	link.go          one connection of the quorum port; acceptor.go, dial.go: how it starts
 //	closedports.go   quorum ports that this server cannot connect to

@@ -53,6 +53,7 @@ func (p *Peer) screen(n zab.Packet) verdict {
 // refuse answers a notification and returns an error if its sender is not accepted.
 func (e *election) refuse(p zab.Packet, conn net.Conn) error {
 	e.notify(p.From, p.Database, conn) // first, because the answer makes that server close the connection
+	p.Elsewhere = e.isElsewhere(p)
 	v := e.screen(p)
 	if v.err == nil {
 		return nil

@@ -40,7 +40,8 @@ type election struct {
 
 	mu        sync.Mutex
 	others    map[zab.Sid]*correspondent
-	anonymous zab.Sid // last number given to an observer without one
+	placed    map[zab.Sid]uint64 // the process of each member that was found at its address
+	anonymous zab.Sid            // last number given to an observer without one
 }
 
 const (
@@ -55,7 +56,7 @@ const (
 func openElection(ctx context.Context, cfg Config, d *directory, inForce func() zab.Zxid, settled *atomic.Bool, screen func(zab.Packet) verdict, deliver func(zab.Packet) bool) (*election, error) {
 	e := &election{
 		cfg: cfg, log: cfg.Logger.With("port", "election"), screen: screen, deliver: deliver, directory: d, inForce: inForce, settled: settled,
-		others: map[zab.Sid]*correspondent{},
+		others: map[zab.Sid]*correspondent{}, placed: map[zab.Sid]uint64{},
 	}
 	for try := 1; ; try++ {
 		var err error
@@ -259,6 +260,9 @@ func (e *election) meet(raw net.Conn) (net.Conn, greeting, error) {
 	_ = conn.SetDeadline(limit)
 	g, err := readGreeting(conn)
 	switch {
+	case errors.Is(err, errWho):
+		e.answerWho(conn)
+		return nil, greeting{}, err
 	case err != nil:
 		return nil, greeting{}, err
 	case g.sid == int64(e.cfg.Self):

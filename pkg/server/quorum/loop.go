@@ -86,6 +86,7 @@ func NewPeer(cfg Config, log Log, machine Machine) (*Peer, error) {
 		return nil, fmt.Errorf("quorum: server %d: %w", cfg.Self, err)
 	}
 	zc, ports := cfg.zab(), &closedPorts{}
+	cfg.run = zc.Run
 	var p *Peer
 	zc.Closed = func(sid zab.Sid) bool { return ports.has(sid) || p.election.lost(sid) }
 	z, err := zab.New(zc)

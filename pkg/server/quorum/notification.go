@@ -47,6 +47,9 @@ func (g greeting) append(b []byte) []byte {
 	return jute.AppendString(jute.AppendLong(jute.AppendLong(b, greetingV1), g.sid), g.addresses[0])
 }
 
+// errWho means that a connection begins with the question of address.go.
+var errWho = errors.New("it only asks which process this is")
+
 // readGreeting reads a greeting in any form. It does not read beyond its end.
 func readGreeting(r io.Reader) (greeting, error) {
 	var b [20]byte
@@ -57,6 +60,8 @@ func readGreeting(r io.Reader) (greeting, error) {
 	switch {
 	case version >= 0:
 		return greeting{sid: version}, nil
+	case version == whoMark:
+		return greeting{}, errWho
 	case version != greetingV1 && version != greetingV2:
 		return greeting{}, fmt.Errorf("%w: greeting of unknown version %d", errWire, version)
 	}

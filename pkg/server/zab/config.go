@@ -81,6 +81,8 @@ type Config struct {
 	// Heartbeat enables the rules of liveness.go, stall.go and candidates.go between servers that have it, and is their
 	// unit of time. It needs Run. Default 0: only the limits above apply.
 	Heartbeat int
+	// Answers adds the flag [Answers] to this server's identity.
+	Answers bool
 
 	// Rank says how much this server should lead, see priority.go. It needs Run. Most servers have 0. One below that gives
 	// way as soon as it can.

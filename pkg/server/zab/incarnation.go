@@ -18,7 +18,8 @@ import (
 // is retired as soon as the original has restarted.
 //
 // Until then both have the same number, and only [Config.Run] differs. The process that has a
-// link to the leader keeps it. It also gets a new number at once, which retires the other one.
+// link to the leader keeps it. It also gets a new number at once, which retires the other one. If
+// the original is down, only the driver can tell that the copy is [Packet.Elsewhere].
 //
 // A directory with a history but without a number is from an earlier release, or has lost the
 // file. It is judged by its currentEpoch, since the holder of a number has taken over the history
@@ -192,8 +193,10 @@ func (p *Peer) screen(in Packet) error {
 	if !in.Kind.introduces() || p.cfg.Run == 0 || p.differs(in.Database) {
 		return nil
 	}
-	p.learn(in)
-	if p.isListed(in.From, in.Sender) {
+	if !in.Elsewhere {
+		p.learn(in)
+	}
+	if !in.Elsewhere && p.isListed(in.From, in.Sender) {
 		p.ids.listed[in.From] = p.ids.now
 	}
 	var why string
@@ -204,6 +207,9 @@ func (p *Peer) screen(in Packet) error {
 	case p.challenges(in):
 		p.sight(in)
 		why = "another process with that id is connected"
+	case in.Elsewhere:
+		p.sight(in)
+		why = "it is not at the address that our member list has for that id"
 	case p.ids.shunned[process{in.From, in.Sender.run()}] > p.ids.now:
 		p.sight(in)
 		why = "our member list has another process with that id"

@@ -38,6 +38,8 @@ const (
 	chosen
 	// holdsClients means that a learner would lose its clients by a snapshot.
 	holdsClients
+	// Answers means that the sender's driver tells who it is when it is asked at its address, see [Packet.Elsewhere].
+	Answers
 )
 
 // liveness is what a peer knows about its contact to the others. Times are values of incarnations.now.
@@ -136,11 +138,14 @@ func (p *Peer) beating(sid Sid) bool {
 	return p.cfg.Heartbeat > 0 && (sid == p.cfg.Self || c != nil && c.beats)
 }
 
-func (p *Peer) health() Health {
+func (p *Peer) health() (h Health) {
 	if p.cfg.Heartbeat > 0 {
-		return Heartbeats
+		h = Heartbeats
 	}
-	return 0
+	if p.cfg.Answers {
+		h |= Answers
+	}
+	return h
 }
 
 // noteHealth records what a packet says about its sender.

@@ -177,6 +177,8 @@ type Packet struct {
 	// Source is set by the driver for a received Notification, FollowerInfo or ObserverInfo: the
 	// host that it came from. It is only used for reports, and never sent.
 	Source string
+	// Elsewhere is set by the driver for the same kinds if the sender is not at the address of the member whose id it has.
+	Elsewhere bool
 }
 
 // notificationVersion is the version of the notifications that this package sends.
