@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// IsSet reports whether any key of the section is set.
+// IsSet reports whether the section has any logins or ACLs.
 func (a Auth) IsSet() bool {
-	return a.SuperUser != "" || a.Required != nil || len(a.Users) > 0 || a.Servers != ServerAuth{} || len(a.ACLs) > 0 ||
+	return a.SuperUser != "" || a.Required != nil || len(a.Users) > 0 || a.Servers.IsSet() || len(a.ACLs) > 0 ||
 		a.Kerberos.IsSet() || a.Login != AuthLogin{}
 }
 
@@ -32,8 +32,16 @@ func (a Auth) Secrets() []Secret {
 	return slices.DeleteFunc(all, func(s Secret) bool { return !s.IsSet() })
 }
 
-// IsSet reports whether the servers authenticate to each other.
+// IsSet reports whether the inventory names a login for the servers.
 func (s ServerAuth) IsSet() bool { return s.Password.IsSet() || s.UsesKerberos() }
+
+// IsOpen reports whether the inventory turns the logins between the servers off.
+func (s ServerAuth) IsOpen() bool { return s.Open != nil && *s.Open }
+
+// OwnServerLogins reports whether the server's logins to other servers are set under config.
+func (s Server) OwnServerLogins() bool {
+	return slices.ContainsFunc(s.Config, func(c Setting) bool { return strings.HasPrefix(strings.TrimPrefix(c.Key, javaPrefix), "quorum.auth.") })
+}
 
 // UsesKerberos reports whether the servers authenticate to each other with Kerberos.
 func (s ServerAuth) UsesKerberos() bool { return s.Kerberos != nil && *s.Kerberos }

@@ -30,6 +30,9 @@ func (c *checker) auth(servers []Server) {
 	if places.at("auth.servers.password") != nil && a.Servers.UsesKerberos() {
 		c.r.fault(places.at("auth.servers.kerberos"), "remove one of the two", "the servers use either a password or Kerberos")
 	}
+	if a.Servers.IsOpen() && (places.at("auth.servers.password") != nil || a.Servers.UsesKerberos()) {
+		c.r.fault(places.at("auth.servers.open"), "remove one of the two", "the servers are either open, or have a login")
+	}
 	if a.SuperUser != "" && !c.hasKerberos() {
 		c.knownUser(places.at("auth.superUser"), a.SuperUser)
 	}

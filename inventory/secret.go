@@ -183,7 +183,7 @@ func markSecrets(root *node) {
 		refs = append(refs, ssh.get("password"), ssh.get("sudoPassword"))
 		hideMisspelled(ssh, "password", "sudoPassword")
 	}
-	hideUnknown(auth.get("servers"), "password", "kerberos")
+	hideUnknown(auth.get("servers"), "password", "kerberos", "open")
 	hideUnknown(auth.get("login"), "user", "password", "service", "principal", "keytab")
 	for _, choice := range []*node{auth.get("servers"), auth.get("login")} { // their keys exclude each other
 		if choice != nil {
@@ -204,7 +204,7 @@ func markHarmless(n *node) {
 	if n == nil {
 		return
 	}
-	plain := []string{"superUser", "required", "name", "user", "path", "file", "kerberos", "principal", "service", "keytab", "config"}
+	plain := []string{"superUser", "required", "name", "user", "path", "file", "kerberos", "open", "principal", "service", "keytab", "config"}
 	keys := append([]string{"users", "servers", "acls", "acl", "login", "password", "previousPassword", "env", "command"}, plain...)
 	for _, item := range n.items {
 		markHarmless(item)

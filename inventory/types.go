@@ -314,7 +314,8 @@ type Auth struct {
 	// Users log in with a name and a password (SASL DIGEST-MD5). Their id in ACLs is sasl:NAME.
 	Users []User `yaml:"users,omitempty"`
 
-	// Servers describes how the servers authenticate to each other. Default: they do not.
+	// Servers describes how the servers authenticate to each other. Default: with a password that zkctl generates, and
+	// keeps on the hosts.
 	Servers ServerAuth `yaml:"servers,omitempty"`
 
 	// ACLs are the permissions for subtrees. zkctl install sets them.
@@ -365,6 +366,10 @@ type ServerAuth struct {
 
 	// Kerberos is true to use the principals and keytabs of auth.kerberos. Default: false.
 	Kerberos *bool `yaml:"kerberos,omitempty"`
+
+	// Open is true if the servers do not authenticate to each other. Whoever reaches their quorum and election ports can
+	// then join, and read or change all data. Default: false.
+	Open *bool `yaml:"open,omitempty" json:",omitempty"`
 }
 
 // SubtreeACL is the ACL of a znode and of all znodes below it.

@@ -77,10 +77,12 @@ func hasPlainPort(c *config.Config) bool {
 }
 
 func (j *judge) betweenServers() {
-	j.lines.serverPassword = j.where(configured(func(c *config.Config) bool {
+	j.where(configured(func(c *config.Config) bool {
 		return c.Distributed() && !c.QuorumAuth.ServerRequireSasl && (!onlyTLSBetween(c) || !strings.EqualFold(c.QuorumTLS.ClientAuth, "need"))
-	}), serversOpen, "the ports for other servers ask for no password, ticket or certificate", "set auth.servers or tls.managed")
-	j.lines.managedTLS = j.where(configured(func(c *config.Config) bool { return c.Distributed() && !onlyTLSBetween(c) }),
+	}), serversOpen, "the ports for other servers ask for no password, ticket or certificate",
+		"zkctl install generates a password for the servers, unless the inventory has auth.servers.open or keys quorum.auth.*, or a migration is not finished")
+	// While no client can use TLS, the same data cross the network in the clear anyway. That has its own finding, with the same cure.
+	j.lines.managedTLS = j.where(configured(func(c *config.Config) bool { return c.Distributed() && offersTLS(c) && !onlyTLSBetween(c) }),
 		serversPlain, "the ports for other servers accept connections without TLS", "set tls.managed")
 }
 
@@ -114,9 +116,11 @@ func (j *judge) logins() {
 	weak := j.where(madeUp, madeUpLogin, "a digest login that was made up counts as a login",
 		"use auth.users and auth.required instead of enforce.auth.schemes. They check digest logins too")
 	j.lines.required = open || weak
-	j.lines.superUser = j.where(configured(func(c *config.Config) bool {
-		return c.SuperDigest == "" && len(c.SuperUsers) == 0 && c.X509SuperUser == "" && c.SASL.SuperPassword == ""
-	}), noSuperUser, "there is no super user", "set auth.superUser")
+	j.lines.superUser = j.where(func(s Server) bool {
+		c := s.Host.Config
+		protects := !anonymous(s) || j.Tree.Denied > 0 || !slices.Contains(j.Tree.Writable, "/") // else no ACL can be in the way
+		return c != nil && protects && c.SuperDigest == "" && len(c.SuperUsers) == 0 && c.X509SuperUser == "" && c.SASL.SuperPassword == ""
+	}, noSuperUser, "there is no super user", "set auth.superUser")
 }
 
 func (j *judge) acls() {

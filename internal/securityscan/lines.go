@@ -13,10 +13,10 @@ import (
 
 // lines are the changes of the inventory that close the findings.
 type lines struct {
-	managedTLS, secureOnly              bool
-	superUser, required, serverPassword bool
-	paths                               []string // that need an ACL
-	config                              inventory.Config
+	managedTLS, secureOnly bool
+	superUser, required    bool
+	paths                  []string // that need an ACL
+	config                 inventory.Config
 }
 
 // maxPaths limits the entries of auth.acls.
@@ -103,9 +103,6 @@ func (l *lines) auth(has inventory.Server) []string {
 	}
 	if l.required && !a.IsRequired() {
 		out = append(append(out, removals(has, "enforce.auth.", "sessionRequireClientSASLAuth")...), "required: true # when all clients log in")
-	}
-	if l.serverPassword && !a.Servers.IsSet() {
-		out = append(append(out, removals(has, "quorum.auth.")...), "servers:", "  password: {file: hosts-secrets/servers}")
 	}
 	paths := slices.DeleteFunc(slices.Clone(l.paths), func(p string) bool {
 		return slices.ContainsFunc(a.ACLs, func(e inventory.SubtreeACL) bool {

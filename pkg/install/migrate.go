@@ -18,7 +18,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // ErrClientRefused means that a migration has stopped, because a new server refused a login or a certificate.
@@ -197,7 +196,9 @@ func (s *Session) PlanMigrationEnd(ctx context.Context) (Migration, error) {
 	}
 	s.state.ApplyMigrations(records)
 	var err error
-	out.Plan, err = s.plan(ctx, ops.Job{Steps: append([]ops.Step{{Name: spec.MigrationStep, Plan: ops.EachServer(migrate.FinishMigration)}}, setup.InstallSteps()...), Asks: []safety.Kind{safety.Members}})
+	j := setup.Installation(spec.Mode{NewDefaults: true})
+	j.Steps = slices.Insert(j.Steps, 0, ops.Step{Name: spec.MigrationStep, Plan: ops.EachServer(migrate.FinishMigration)})
+	out.Plan, err = s.plan(ctx, j)
 	if !out.Plan.Empty() {
 		out.Plan.Notes = append(out.Plan.Notes, "after this, zkctl migrate --back is no longer possible")
 	}

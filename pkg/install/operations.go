@@ -26,7 +26,7 @@ func (s *Session) Plan(ctx context.Context) (Plan, error) {
 	if err := s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }); err != nil {
 		return Plan{}, err
 	}
-	plan, err := s.plan(ctx, setup.BesideApache(s.hosts, setup.Installation(spec.Mode{SetsAside: s.opts.Revert || s.gate.Identity.KnowsFiles()})))
+	plan, err := s.plan(ctx, setup.BesideApache(s.hosts, setup.Installation(spec.Mode{NewDefaults: true, SetsAside: s.opts.Revert || s.gate.Identity.KnowsFiles()})))
 	if slices.ContainsFunc(s.hosts.Servers, inventory.Server.IsApache) {
 		plan.Notes = append(plan.Notes, "hosts with engine: apache get only zkctl and its purge; zkctl migrate replaces their servers, and applies the other settings")
 	}
@@ -120,5 +120,5 @@ func (s *Session) PlanRollback(ctx context.Context) (Plan, error) {
 
 // PlanConfiguration returns what an installation would change apart from the program and the restarts that follow.
 func (s *Session) PlanConfiguration(ctx context.Context) (Plan, error) {
-	return s.plan(ctx, setup.InstallationWithout(spec.Mode{}, spec.BinaryStep, spec.LabelStep, spec.StepStart, spec.LaterStep))
+	return s.plan(ctx, setup.InstallationWithout(spec.Mode{NewDefaults: true}, spec.BinaryStep, spec.LabelStep, spec.StepStart, spec.LaterStep))
 }

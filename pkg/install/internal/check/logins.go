@@ -7,7 +7,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/wire/links"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
@@ -59,6 +61,37 @@ func (j judge) clients() error {
 		plan.Stages[last].Guard = action.Call(live.LockoutCheck{Prober: j.Prober, Changes: then, Closing: nil}.Refuse)
 	}
 	return nil
+}
+
+// outsiders refuses to require logins between the servers while one that the inventory lacks takes part. It would not get any.
+func (j judge) outsiders() error {
+	a := j.State.Auth
+	opens := func(name string) bool { return a.Found[name].Setup.Servers.Level < authplan.Required }
+	if a == nil || a.Goal.Servers.Level != authplan.Required || !slices.ContainsFunc(spec.Names(j.Hosts.Servers), func(name string) bool { return j.State.Serving[name] && opens(name) }) {
+		return nil
+	}
+	var others []links.Guest
+	for _, st := range j.Prober.StatusesNow() {
+		if st.Links != nil {
+			others = append(others, st.Links.Guests...)
+		}
+	}
+	for _, s := range j.State.Members.List.Servers {
+		others = append(others, links.Guest{ID: int(s.ID), Host: s.Addresses[0].Host})
+	}
+	others = slices.DeleteFunc(others, func(g links.Guest) bool {
+		return slices.ContainsFunc(j.Hosts.Servers, func(v inventory.Server) bool { return v.ID == g.ID })
+	})
+	if len(others) == 0 || j.Gate.Shared { // an operation on the members has the leaving server among them
+		return nil
+	}
+	names := humanize.List(lists.Map(others, func(g links.Guest) string { return fmt.Sprintf("server %d at %s", g.ID, g.Host) }))
+	if j.Opts.AllowLockout {
+		j.plan.ForClients = append(j.plan.ForClients, "would be locked out: "+names)
+		return nil
+	}
+	return &problem.Problem{Op: "require a login between the servers", Err: errors.New("the inventory lacks " + names + ", which would be locked out of the ensemble"),
+		Do: "stop that server, or add it to the inventory; to lock it out, add --allow-lockout; to let every server join, set auth.servers.open: true"}
 }
 
 // reachesClients reports whether running servers get other files or users.

@@ -46,10 +46,11 @@ func rules() []func(judge) error {
 		judge.history,
 		judge.quorum, // restart --at-once
 		judge.forming,
-		judge.links,   // restart --at-once
-		judge.clients, // --allow-lockout
-		judge.znodes,  // --allow-lockout
-		judge.older,   // --allow-lockout
+		judge.links,     // restart --at-once
+		judge.outsiders, // --allow-lockout
+		judge.clients,   // --allow-lockout
+		judge.znodes,    // --allow-lockout
+		judge.older,     // --allow-lockout
 		judge.connections,
 	}
 }
@@ -68,12 +69,7 @@ func (j judge) formerPasswords() error {
 	if a == nil || len(a.Hashes) == 0 || j.Opts.Revert {
 		return nil
 	}
-	var retired []string
-	for _, m := range j.Hosts.Reached() {
-		for _, e := range m.Ensembles() { // the hashes of other ensembles have another salt
-			retired = append(retired, e.RetiredPasswords...)
-		}
-	}
+	retired := j.Hosts.RetiredPasswords()
 	former := lists.Filter(slices.Concat(a.Passwords.Set, a.Passwords.Accepted), func(p risk.Password) bool { return slices.Contains(retired, a.Hashes[p]) })
 	users := lists.Unique(lists.Map(former, func(p risk.Password) string { return p.User }))
 	if len(users) == 0 {

@@ -46,17 +46,22 @@ func (es *Ensemble) PlanStages(j spec.Intent, ensembleID string) {
 		es.ReadMembership() // without the lists that were given up
 	}
 	if es.Auth = nil; j.Has(spec.AuthStep) {
-		es.Auth = es.planAuth(j.Mode)
+		es.Auth = es.planAuth(j.Mode, ensembleID)
 	}
 	if a := es.Auth; a != nil && es.Hosts.Sure() {
 		a.Passwords = risk.Passwords(a.installedAccounts(), accounts(a.Clients, a.Goal.Servers))
 		a.Hashes = make(map[risk.Password]string)
 		for _, p := range slices.Concat(a.Passwords.Replaced, a.Passwords.Set, a.Passwords.Accepted) {
-			hash, err := record.Hash(ensembleID, "password of "+p.User, p.Text)
-			a.Hashes[p] = hash
-			es.Hosts.Fail(err)
+			a.Hashes[p] = es.hash(ensembleID, p)
 		}
 	}
+}
+
+// hash returns the text by which the hosts' records know a password.
+func (es *Ensemble) hash(ensembleID string, p risk.Password) string {
+	hash, err := record.Hash(ensembleID, "password of "+p.User, p.Text)
+	es.Hosts.Fail(err)
+	return hash
 }
 
 // Stages returns the number of stages in which servers restart. TLS and logins are switched in the same stages.
@@ -69,7 +74,7 @@ func (es *Ensemble) Stages() int {
 
 // configAt returns the settings of a server for a stage of the plan.
 func (es *Ensemble) configAt(v inventory.Server, stage int) inventory.Config {
-	settings := v.Config
+	settings := es.withDefaults(v.Config)
 	if len(es.Levels) > 0 {
 		settings = tlsplan.Config(settings, es.Found[v.Name].Conf.TLS, es.LevelAt(v, stage), es.Hosts.ManagedTLS())
 	}
@@ -168,6 +173,7 @@ type migrations struct {
 	Plain   []inventory.Server // as the inventory has them
 	Records migrate.Records
 	At      map[string]string // the directory of each record
+	Open    bool              // Apache's servers run, or may return
 	Err     error             // of records that could not be read; only operations that write a zoo.cfg need them
 }
 
@@ -195,6 +201,8 @@ func (es *Ensemble) ReadMigrations() {
 func (es *Ensemble) ApplyMigrations(records migrate.Records) {
 	fl := es.Hosts
 	fl.Servers = records.Apply(es.Migrations.Plain)
+	es.Migrations.Open = slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return v.Apache.IsSet() }) &&
+		!slices.ContainsFunc(fl.Servers, func(v inventory.Server) bool { return records[v.Name].Phase == migrate.Finished })
 	for _, m := range fl.Connected() {
 		for i, v := range m.Servers {
 			m.Servers[i] = fl.Servers[fl.Index(v.Name)]

@@ -25,6 +25,7 @@ type Logins struct {
 	Stages   authplan.Stages
 	Versions map[string][]AuthVersion // of the chosen servers, for each stage
 
+	Generated bool     // the servers get a password that no inventory names
 	Strangers []string // see findStrangers
 
 	Passwords risk.PasswordChange      // what the plan does to them
@@ -32,14 +33,17 @@ type Logins struct {
 }
 
 // planAuth plans the logins of all stages, or none if neither the inventory nor the hosts have any of zkctl.
-func (es *Ensemble) planAuth(how spec.Mode) *Logins {
+func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 	managed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		return spec.AuthMark(es.Found[v.Name].Conf.Settings) != "" || es.Found[v.Name].Runs && es.Records[v.Name].Auth != ""
 	})
-	if !managed && !es.Hosts.Servers[0].Auth.IsSet() {
+	if !managed && !es.Hosts.Servers[0].Auth.IsSet() && !es.GeneratesPassword() {
 		return nil
 	}
 	a := es.readAuthPlan(managed, how)
+	if es.Hosts.Sure() {
+		a.generate(es, how, ensembleID)
+	}
 	if !es.Hosts.Sure() {
 		return nil
 	}
@@ -50,7 +54,7 @@ func (es *Ensemble) planAuth(how spec.Mode) *Logins {
 			return nil
 		}
 		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.Hosts.Chosen(v), Known: h.Conf.File != "" && f.Readable, Setup: f.Setup,
-			Runs: h.Runs, Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)})
+			Outside: h.Runs && len(es.Serving) > 0 && !es.Serving[v.Name], Runs: h.Runs, Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)})
 	}
 	if es.Hosts.Fail(a.findStrangers(es)) {
 		return nil
@@ -71,9 +75,13 @@ func (es *Ensemble) planAuth(how spec.Mode) *Logins {
 // readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.
 func (es *Ensemble) readAuthPlan(managed bool, how spec.Mode) *Logins {
 	a := &Logins{WantedAuth: gather.OutlineOf(es.Hosts.Servers[0].Auth), Found: make(map[string]authplan.Found), Versions: make(map[string][]AuthVersion)}
-	if managed || a.Goal != (authplan.Setup{}) { // an inventory with only ACLs leaves other logins alone
+	if managed || a.Goal != (authplan.Setup{}) || es.GeneratesPassword() { // an inventory with only ACLs leaves other logins alone
 		es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
-			m.During("read the logins of", v.Name, func() { a.Found[v.Name] = m.ReadLogins(es.Found[v.Name].Conf) })
+			read := m.ReadLogins
+			if keepsClientLogins(v) {
+				read = m.ReadServerLogins
+			}
+			m.During("read the logins of", v.Name, func() { a.Found[v.Name] = read(es.Found[v.Name].Conf) })
 		})
 	}
 	var kept []authplan.User
@@ -119,9 +127,9 @@ func (a *Logins) checkWay(v inventory.Server, f authplan.Found, inQuorum bool) e
 	if !inQuorum || has.Level == authplan.Off {
 		return nil
 	}
-	if own {
+	if own && !keepsClientLogins(v) {
 		return &problem.Problem{Op: "change the logins of", On: v.Name, Err: errors.New("the servers would refuse each other while some have the JAAS file of zkctl and others have yours"),
-			Do: "first run zkctl install without auth and without your own settings for logins; then switch these on (docs/security.md, SASL between the servers)"}
+			Do: "first run zkctl install with auth.servers.open: true, and without any other settings for logins; then switch these on (docs/security.md, SASL between the servers)"}
 	}
 	for _, l := range []authplan.Login{has.Uses, has.Also} {
 		if l.Kerberos != "" && wanted != "" && l.Kerberos != wanted {
@@ -172,6 +180,9 @@ func (a *Logins) Notes() []string {
 		return nil
 	}
 	out := lists.Map(a.Passwords.Set, func(p risk.Password) string { return "the password of " + p.User + " changes" })
+	if a.Generated && slices.ContainsFunc(slices.Collect(maps.Values(a.Found)), func(f authplan.Found) bool { return f.Setup.Servers.Level == authplan.Off }) && len(a.Stages) > 1 {
+		out = append(out, "the servers get a generated password, so that only members can join; auth.servers.open: true turns that off")
+	}
 	if !a.Stages.Complete(a.Goal) {
 		out = append(out, "the change of the logins needs all hosts, and continues when zkctl install reaches them")
 	}
@@ -231,7 +242,7 @@ func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather
 	}
 	var known []authplan.Version // the one in use first
 	last := 0
-	for _, file := range append([]string{conf.Settings.Value(authplan.KeyJAAS)}, paths...) {
+	for _, file := range append([]string{authplan.ServersFile(conf.Settings)}, paths...) {
 		if ver, ok := authplan.VersionOf(file); ok && ver.Dir == spec.AuthDir(v) {
 			known, last = append(known, ver), max(last, ver.Number)
 		}
@@ -260,7 +271,7 @@ func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather
 // content returns what the files of a server contain in a setup. While Kerberos is switched off, the server keeps the keytab
 // that it has.
 func (a *Logins) content(v inventory.Server, setup authplan.Setup) (authplan.Content, error) {
-	c := authplan.Content{Setup: setup, Clients: a.Clients, Kerberos: a.Kerberos[v.Name]}
+	c := authplan.Content{Setup: setup, Clients: a.Clients, Kerberos: a.Kerberos[v.Name], Apart: keepsClientLogins(v)}
 	if c.Kerberos.Keytab == nil {
 		c.Kerberos = a.Found[v.Name].Kerberos
 	}

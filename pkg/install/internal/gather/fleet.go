@@ -222,11 +222,9 @@ func (fl *Fleet) Index(name string) int {
 	return slices.IndexFunc(fl.Servers, func(v inventory.Server) bool { return v.Name == name })
 }
 
-// LostConfig reports whether a chosen server with managed TLS or logins has no zoo.cfg, beside which their files were.
+// LostConfig reports whether a chosen server has no zoo.cfg, beside which the files for TLS and logins were.
 func (fl *Fleet) LostConfig() (lost bool) {
-	if fl.ManagedTLS() || fl.Servers[0].Auth.IsSet() {
-		fl.EachReached(func(m *Machine, v inventory.Server) { lost = lost || fl.Chosen(v) && !m.AnyExists(v.ConfigFile()) })
-	}
+	fl.EachReached(func(m *Machine, v inventory.Server) { lost = lost || fl.Chosen(v) && !m.AnyExists(v.ConfigFile()) })
 	return lost
 }
 

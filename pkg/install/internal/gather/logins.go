@@ -2,6 +2,7 @@ package gather
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -123,18 +124,45 @@ func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
 
 // ReadLogins reads the logins that a zoo.cfg on the host sets up.
 func (m *Machine) ReadLogins(conf Config) authplan.Found {
-	read := func(file string) []byte {
-		if !path.IsAbs(file) {
-			return nil
-		}
-		return m.Read(file)
+	f := authplan.Read(conf.Settings, m.readNamed(conf.Settings.Value(authplan.KeyJAAS)))
+	if conf.Settings.Value(authplan.KeyServersJAAS) != "" {
+		servers := m.ReadServerLogins(conf)
+		f.Setup.Servers, f.Readable, f.Edited = servers.Setup.Servers, servers.Readable, servers.Edited
 	}
-	f := authplan.Read(conf.Settings, read(conf.Settings.Value(authplan.KeyJAAS)))
-	f.Kerberos.Keytab, f.Kerberos.Config = read(f.Keytab), read(conf.Settings.Value(authplan.KeyKrb5))
+	f.Kerberos.Keytab, f.Kerberos.Config = m.readNamed(f.Keytab), m.readNamed(conf.Settings.Value(authplan.KeyKrb5))
 	return f
+}
+
+// ReadServerLogins reads only the logins between the servers.
+func (m *Machine) ReadServerLogins(conf Config) authplan.Found {
+	return authplan.ReadServers(conf.Settings, m.readNamed(authplan.ServersFile(conf.Settings)))
+}
+
+// readNamed reads a file that a setting names, if that is an absolute path.
+func (m *Machine) readNamed(file string) []byte {
+	if !path.IsAbs(file) {
+		return nil
+	}
+	return m.Read(file)
+}
+
+// NewPassword returns a random password, which stays the same within a decision.
+func (fl *Fleet) NewPassword() string {
+	return AskFleet(fl, "new password", func(context.Context) (string, error) { return rand.Text(), nil })
+}
+
+// RetiredPasswords returns the hashes of the passwords that others have replaced. Those of other ensembles have another salt.
+func (fl *Fleet) RetiredPasswords() (hashes []string) {
+	for _, m := range fl.Reached() {
+		for _, e := range m.Ensembles() {
+			hashes = append(hashes, e.RetiredPasswords...)
+		}
+	}
+	return hashes
 }
 
 // AuthFiles returns the paths of the files in a server's directory for logins.
 func (m *Machine) AuthFiles(v inventory.Server) []string {
-	return lists.Map(m.List(spec.AuthDir(v)), func(e transport.FileInfo) string { return path.Join(spec.AuthDir(v), e.Name) })
+	files := lists.Filter(m.List(spec.AuthDir(v)), func(e transport.FileInfo) bool { return e.Name != authplan.GuardName })
+	return lists.Map(files, func(e transport.FileInfo) string { return path.Join(spec.AuthDir(v), e.Name) })
 }

@@ -34,6 +34,10 @@ func (m *Machine) AskOlder(older, dst string) (l Lacks) {
 			continue
 		}
 		lost := lists.Filter(now, func(key string) bool { return !slices.Contains(then, key) })
+		if slices.Contains(lost, authplan.KeyServersJAAS) && conf.Settings.Value(authplan.KeyServersJAAS) != "" {
+			m.Fail(&problem.Problem{Op: "go back to an older zkctl on", On: v.Name, Do: "set auth.servers.open: true, and run zkctl install first",
+				Err: errors.New("it cannot use the servers' generated password beside a JAAS file of your own")})
+		}
 		for _, s := range conf.Settings {
 			if slices.Contains(lost, strings.TrimPrefix(s.Key, "zookeeper.")) {
 				l.Keys = lists.Add(l.Keys, s.Key)

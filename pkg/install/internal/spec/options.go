@@ -54,6 +54,8 @@ type Credentials struct {
 type Mode struct {
 	MayInterrupt bool     // restarts may interrupt the service
 	NewDisks     []string // servers that are to start empty, wherever their data was
+	NewDefaults  bool     // an installed ensemble gets a generated password, if it lacks one
+	NewPassword  bool     // a generated password is replaced, because a host leaves with its copy
 	Repairs      bool     // the servers keep their passwords, so those of the inventory are not needed
 	SetsAside    bool     // servers that return after a recovery give up their data
 	Ahead        bool     // it is planned before earlier plans stop a server, and again without this when it is due

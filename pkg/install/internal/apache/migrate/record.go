@@ -154,11 +154,11 @@ func (rs Records) Apply(servers []inventory.Server) []inventory.Server {
 			oldest = version
 		}
 		finished = finished || r.Phase == Finished
-		out[i].Config = r.WithCopies(withDefaults(v.Config, r.Secrets))
+		out[i].Config = r.WithCopies(WithDefaults(v.Config, r.Secrets))
 	}
 	if oldest != "" && !finished {
 		for i, v := range out {
-			out[i].Config = withDefaults(v.Config, inventory.Config{{Key: CompatibleKey, Value: oldest}})
+			out[i].Config = WithDefaults(v.Config, inventory.Config{{Key: CompatibleKey, Value: oldest}})
 		}
 	}
 	return out
@@ -178,8 +178,8 @@ func (r Record) WithOldPaths(settings inventory.Config) inventory.Config {
 	return replaceValues(settings, back)
 }
 
-// withDefaults appends those of more that settings lacks.
-func withDefaults(settings, more inventory.Config) inventory.Config {
+// WithDefaults appends those of more that settings lacks.
+func WithDefaults(settings, more inventory.Config) inventory.Config {
 	for _, s := range more {
 		if !slices.ContainsFunc(settings, func(o inventory.Setting) bool { return sameKey(o.Key, s.Key) }) {
 			settings = append(slices.Clip(settings), s)

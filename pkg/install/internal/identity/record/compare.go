@@ -116,6 +116,8 @@ func authValues(a inventory.Auth) map[string]string {
 		values["auth.servers"] = "kerberos"
 	} else if a.Servers.IsSet() {
 		values["auth.servers"] = "password"
+	} else if a.Servers.IsOpen() {
+		values["auth.servers"] = "open"
 	}
 	for _, subtree := range a.ACLs {
 		values["auth.acls["+subtree.Path+"]"] = strings.Join(slices.Sorted(slices.Values(subtree.ACL)), ",")

@@ -139,6 +139,7 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 	}
 	_, noFiles := spec.ClientTLS(in.Hosts.Servers[at])
 	how := spec.Mode{Repairs: noFiles != nil || in.Hosts.Try(func() { in.Hosts.Secrets(nil, nil) }) != nil}
+	how.NewPassword = in.State.HasGeneratedPassword() && (!leaves.Reached || stopSick != nil)
 	votes := false // the others need its vote until they have restarted
 	if leaves.Role != inventory.Observer {
 		others := slices.Delete(slices.Clone(facts), at, at+1)
@@ -148,7 +149,7 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 				"set role: observer for "+name+", run zkctl install, and then remove it; if it is lost for good, run zkctl recover")
 		}
 		o.Notes = append(o.Notes, election(leaves)...)
-		how.MayInterrupt = !o.Reconfig && o.noSpare(others, name)
+		how.MayInterrupt = (!o.Reconfig || how.NewPassword) && o.noSpare(others, name)
 		if serve, needed := othersThatVote(facts, name); needed && !o.Reconfig && !how.MayInterrupt { // they restart with the former list
 			if votes = leaves.Serves && leaves.Reached && stopSick == nil; !votes {
 				o.Notes = append(o.Notes, risk.OnlyTheseVote(serve))
@@ -225,6 +226,7 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 	inv.Hosts = slices.Clone(inv.Hosts)
 	inv.Hosts[at].ID = serverid.AtNewAddress(in.State.Claims, in.Hosts.Servers[at], is)
 	o.Inventory, o.Joins, o.moves, o.Reconfig = &inv, is.Name, true, slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)
+	how := spec.Mode{Repairs: true, NewPassword: in.State.HasGeneratedPassword() && (!f.Reached || o.Stages != nil)}
 	switch {
 	case o.Stages != nil: // the host is sick
 	case f.Reached:
@@ -235,7 +237,8 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 	if serve, needed := othersThatVote(facts, f.Name); o.Reconfig && needed && f.Role != inventory.Observer {
 		o.note("only %s can vote until %s has copied the data: if one of them fails, the ensemble does not serve", humanize.List(serve), f.Name)
 	}
-	o.Stages = append(o.Stages, o.installAll(in, spec.Mode{Repairs: true, MayInterrupt: !o.Reconfig && o.noSpare(facts, f.Name)}))
+	how.MayInterrupt = !o.Reconfig && o.noSpare(facts, f.Name)
+	o.Stages = append(o.Stages, o.installAll(in, how))
 }
 
 // Occupied returns an error if the new machine of a server has the data of another one. after is for the changed inventory.

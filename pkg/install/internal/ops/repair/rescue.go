@@ -24,7 +24,7 @@ func RescueJob(fl *gather.Fleet, lost, newDisk bool) ops.Job {
 	if lost && fl.ManagedTLS() { // no other rescue may depend on the authority
 		steps = append(steps, ops.Step{Name: spec.CertificateStep, Plan: eachWithoutConfig(secure.Certificate)})
 	}
-	if lost && fl.Servers[0].Auth.IsSet() { // nor on the secrets
+	if lost { // nor on the secrets
 		steps = append(steps, ops.Step{Name: spec.AuthStep, Plan: eachWithoutConfig(secure.Logins)})
 	}
 	return ops.Job{Steps: append(steps, ops.Step{Name: spec.RescueStep, Plan: ops.EachServer(func(p *ops.Planner, v inventory.Server) { rescue(p, v, newDisk) })})}

@@ -21,6 +21,10 @@ import (
 // DirName is the directory beside zoo.cfg in which zkctl keeps the files for logins.
 const DirName = "managed-auth"
 
+// GuardName is an empty directory in DirName, which exists while the servers have a generated password. Releases before 0.7.0
+// would remove that password, because no inventory names it. They read every entry of DirName first, and stop at this one.
+const GuardName = "use-zkctl-0.7.0-or-newer"
+
 // ServerUser is the name with which the servers log in to each other.
 const ServerUser = "zkctl-server"
 
@@ -28,6 +32,8 @@ const ServerUser = "zkctl-server"
 const (
 	KeyJAAS = "java.security.auth.login.config"
 	KeyKrb5 = "java.security.krb5.conf"
+	// KeyServersJAAS names the file with the logins of the servers, if KeyJAAS names a file of the operator.
+	KeyServersJAAS = "quorum.auth.jaasFile"
 )
 
 const (
@@ -101,6 +107,7 @@ type Content struct {
 	Setup    Setup
 	Clients  Clients
 	Kerberos Kerberos
+	Apart    bool // the operator has a JAAS file for the clients: see KeyServersJAAS
 }
 
 // A File is a file of a version.
@@ -156,7 +163,8 @@ func (c Content) Settings(v Version) inventory.Config {
 		}
 	}
 	clients, servers := c.Setup.Clients, c.Setup.Servers
-	set(c.Setup != Setup{}, KeyJAAS, v.JAAS())
+	set(c.Setup != Setup{} && !c.Apart, KeyJAAS, v.JAAS())
+	set(c.Setup != Setup{} && c.Apart, KeyServersJAAS, v.JAAS())
 	set(c.NeedsKerberos() && c.Kerberos.Config != nil, KeyKrb5, v.krb5())
 	set(clients != Off, keyProvider, "org.apache.zookeeper.server.auth.SASLAuthenticationProvider")
 	set(clients != Off, keySuper, c.Clients.SuperUser)
@@ -174,16 +182,25 @@ func (c Content) Settings(v Version) inventory.Config {
 // Managed returns those settings of a zoo.cfg that [Content.Settings] may have made, in their order. It returns nil if zkctl
 // does not manage the logins there.
 func Managed(all inventory.Config) inventory.Config {
-	if _, ok := VersionOf(all.Value(KeyJAAS)); !ok {
+	if _, ok := VersionOf(ServersFile(all)); !ok {
 		return nil
 	}
+	keys := []string{KeyJAAS, KeyKrb5, keyProvider, keySuper, keyDigest, keyWords, keyEnforce, keySchemes, keyOffer, keyUse, keyRequire, keyPrincipal}
+	if all.Value(KeyServersJAAS) != "" {
+		keys = []string{KeyServersJAAS, keyOffer, keyUse, keyRequire}
+	}
 	var out inventory.Config
-	for _, key := range []string{KeyJAAS, KeyKrb5, keyProvider, keySuper, keyDigest, keyWords, keyEnforce, keySchemes, keyOffer, keyUse, keyRequire, keyPrincipal} {
+	for _, key := range keys {
 		if value, ok := all.Get(key); ok {
 			out = append(out, inventory.Setting{Key: key, Value: value})
 		}
 	}
 	return out
+}
+
+// ServersFile returns the JAAS file from which a server takes the logins between the servers.
+func ServersFile(all inventory.Config) string {
+	return cmp.Or(all.Value(KeyServersJAAS), all.Value(KeyJAAS))
 }
 
 // CheckPassword returns why a JAAS file cannot hold a password, or nil.
@@ -283,6 +300,16 @@ type Found struct {
 	Keytab   string // its path
 	Readable bool   // the JAAS file has all that zoo.cfg needs
 	Edited   bool   // zkctl wrote the JAAS file, and somebody has changed it
+}
+
+// ReadServers is [Read] for the logins between the servers alone. text is that of the [ServersFile].
+func ReadServers(all inventory.Config, text []byte) Found {
+	if !all.Is(keyOffer, "true") {
+		return Found{Readable: true}
+	}
+	f := Read(all.With(inventory.Config{{Key: KeyJAAS, Value: ServersFile(all)}}), text)
+	f.Clients, f.Setup.Clients = Clients{}, Off
+	return f
 }
 
 // Read reads the settings of a zoo.cfg, and the text of the JAAS file that it names.

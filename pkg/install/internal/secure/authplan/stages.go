@@ -60,6 +60,7 @@ type Server struct {
 	Known   bool  // its host has the files that Setup was read from
 	Setup   Setup // with which it would start
 	Runs    bool
+	Outside bool // it runs, but only others serve
 	Pending bool // it may run with another setup, because its files changed after its start
 	Offers  bool // clients can use all logins of the inventory there
 }
@@ -111,7 +112,7 @@ func present(servers []Server, away bool) map[string]Setup {
 		return now
 	}
 	for _, v := range servers {
-		if v.Known && v.Runs && !v.Pending {
+		if v.Known && v.Runs && !v.Pending && !v.Outside {
 			now[v.Name] = v.Setup
 		}
 	}

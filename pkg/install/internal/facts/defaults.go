@@ -1,0 +1,80 @@
+package facts
+
+import (
+	"slices"
+
+	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/risk"
+	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
+	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+)
+
+// This file has the safe defaults. An ensemble that comes from Apache ZooKeeper gets them when its migration is finished, so
+// that the way back stays open. Only the hosts know that, and not the inventory.
+
+// withDefaults adds the safe defaults that a server's settings lack.
+func (es *Ensemble) withDefaults(settings inventory.Config) inventory.Config {
+	if es.Migrations.Open {
+		return settings
+	}
+	return migrate.WithDefaults(settings, inventory.Config{{Key: "4lw.checkACL", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"}})
+}
+
+// GeneratesPassword reports whether the inventory leaves the logins between the servers to zkctl.
+func (es *Ensemble) GeneratesPassword() bool {
+	a := es.Hosts.Servers[0].Auth.Servers
+	return !a.IsSet() && !a.IsOpen() && !es.Migrations.Open && !slices.ContainsFunc(es.Hosts.Servers, inventory.Server.OwnServerLogins)
+}
+
+// HasGeneratedPassword reports whether a host has such a password already.
+func (es *Ensemble) HasGeneratedPassword() bool {
+	return es.GeneratesPassword() && slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+		return authplan.Managed(es.Found[v.Name].Conf.Settings).Is("quorum.auth.enableSasl", "true")
+	})
+}
+
+// keepsClientLogins reports whether the operator has a JAAS file for the clients, and none for the servers.
+func keepsClientLogins(v inventory.Server) bool {
+	return v.Config.Value(authplan.KeyJAAS) != "" && !v.OwnServerLogins()
+}
+
+// generate makes a generated password the goal, if the inventory leaves that to zkctl. A repair does not introduce one.
+func (a *Logins) generate(es *Ensemble, how spec.Mode, ensembleID string) {
+	installed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return es.Found[v.Name].Conf.File != "" })
+	if a.Generated = es.HasGeneratedPassword() || es.GeneratesPassword() && (how.NewDefaults || !installed); !a.Generated {
+		return
+	}
+	login := authplan.Login{User: authplan.ServerUser}
+	if !how.NewPassword {
+		login.Password = a.installedPassword(es, ensembleID)
+	}
+	if login.Password == "" {
+		login.Password = es.Hosts.NewPassword()
+	}
+	a.Goal.Servers = authplan.Peering{Level: authplan.Required, Uses: login}
+}
+
+// installedPassword returns the password that most servers accept, or "". Those that serve count more than all others. A retired
+// password does not count, so an interrupted change goes on.
+func (a *Logins) installedPassword(es *Ensemble, ensembleID string) (best string) {
+	var passwords []string
+	weights := make(map[string]int)
+	for _, v := range es.Hosts.Servers {
+		has := a.Found[v.Name].Setup.Servers
+		for _, l := range []authplan.Login{has.Uses, has.Also} {
+			if l.User == authplan.ServerUser && authplan.CheckPassword(l.Password) == nil {
+				passwords = append(passwords, l.Password)
+				weights[l.Password] += 1 + len(es.Hosts.Servers)*spec.Count(es.Serving[v.Name])
+			}
+		}
+	}
+	retired := es.Hosts.RetiredPasswords()
+	for _, p := range passwords {
+		if weights[p] > weights[best] && (len(retired) == 0 || !slices.Contains(retired, es.hash(ensembleID, risk.Password{User: gather.ServersAccount, Text: p}))) {
+			best = p
+		}
+	}
+	return best
+}
