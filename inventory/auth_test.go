@@ -174,7 +174,7 @@ func TestSecureExample(t *testing.T) {
 			t.Fatal(err, inv)
 		}
 		v := resolve(t, text.String())[0]
-		if !v.TLS.IsManaged() || !v.Auth.IsRequired() || v.Auth.Servers.Password.File != "/inv/"+dir+"/servers" {
+		if !v.TLS.IsManaged() || !v.Auth.IsRequired() || v.Auth.Users[0].Password.File != "/inv/"+dir+"/admin" || v.Auth.Servers != (inventory.ServerAuth{}) {
 			t.Errorf("got %+v", v)
 		}
 		if wrong := validate(t, schema(t), text.Bytes()); wrong != "" {

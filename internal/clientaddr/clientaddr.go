@@ -35,6 +35,17 @@ type Record struct {
 	Server   string           `json:"server"` // the own name
 	Names    map[int64]string `json:"names"`  // of the members, by their ids; 0.5 and earlier wrote none
 	Clients  Book             `json:"clients"`
+	Moves    Moves            `json:"moves"`
+}
+
+// Moves has the new addresses of members by their ids, as in a line server.N. A running server admits these members there
+// before its own list has changed.
+type Moves map[int64]string
+
+// Of returns a member with its new address, and whether it has one.
+func (m Moves) Of(id int64) (config.Server, bool) {
+	member, err := config.ParseServer(id, m[id])
+	return member, err == nil
 }
 
 // ReadRecord returns the record beside a zoo.cfg. It is empty if there is none, or if it cannot be read.

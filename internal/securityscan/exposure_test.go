@@ -57,8 +57,11 @@ func TestJudge(t *testing.T) {
 		line      string
 		inventory string
 	}{
-		"closed":                    {server: Server{Host: hostWith("")}, tree: Tree{Readable: []string{"/a"}}},
-		"plain between servers":     {server: Server{Host: hostWith("portUnification=true")}, want: []doctor.Code{serversOpen, serversPlain}, line: "hosts-secrets/servers"},
+		"closed":                {server: Server{Host: hostWith("")}, tree: Tree{Readable: []string{"/a"}}},
+		"plain between servers": {server: Server{Host: hostWith("portUnification=true")}, want: []doctor.Code{serversOpen, serversPlain}, line: "managed: true"},
+		"a default ensemble": {server: Server{Host: Host{Config: parseConfig("dataDir=/d\nclientPort=2181\ninitLimit=1\nsyncLimit=1\nserver.1=a:1:2\nserver.2=b:1:2\n4lw.checkACL=true\n" +
+			"quorum.auth.enableSasl=true\nquorum.auth.learnerRequireSasl=true\nquorum.auth.serverRequireSasl=true")}}, tree: Tree{Writable: []string{"/"}},
+			want: []doctor.Code{loginOptional, znodesWritable, clientsPlain}, line: "superUser: admin"},
 		"a password, but no TLS":    {server: Server{Host: hostWith("sslQuorum=false\nquorum.auth.serverRequireSasl=true")}, want: []doctor.Code{serversPlain}, line: "managed: true"},
 		"no TLS for clients":        {server: Server{Host: hostWith("secureClientPort=0\nclientPort=2181")}, want: []doctor.Code{clientsPlain}, line: "managed: true"},
 		"both ports":                {server: Server{Host: hostWith("clientPort=2181")}, want: []doctor.Code{plainPort}, line: "secureOnly: true", inventory: "tls: {managed: true}"},

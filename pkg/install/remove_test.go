@@ -46,7 +46,8 @@ func TestRemoveHostThatIsAway(t *testing.T) {
 	want := []string{"zk5 could not be reached: its server may still run, and must not be started again",
 		"only zk1, zk2 and zk3 can vote during this change: clients wait for a moment at each restart",
 		"afterwards, the ensemble survives the failure of 1 of its servers instead of 2",
-		"zk4 could not be reached or changed, and keeps its former files: run zkctl install when it is back"}
+		"zk4 could not be reached or changed, and keeps its former files: run zkctl install when it is back",
+		"the password of the servers changes", "the change of the logins needs all hosts, and continues when zkctl install reaches them"}
 	if !slices.Equal(c.Notes, want) {
 		t.Errorf("notes: %q", c.Notes)
 	}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/runlock"
 	"github.com/zkctl/zkctl/internal/wire/preference"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -47,6 +48,9 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved,
 		NoticeFor: s.recoveries.noticeFor, HearNotice: s.recoveries.hear,
 		HoldsClients: s.pipeline.Resuming, Rank: c.LeaderPriority - preference.Default, Locked: func() bool { return c.File != "" && runlock.Held(c.File) },
+	}
+	if c.File != "" {
+		q.NewAddress = func(sid int64) (config.Server, bool) { return clientaddr.ReadRecord(c.File).Moves.Of(sid) }
 	}
 	if c.ClientHoldTime > 0 {
 		q.Contact, q.Grace = s.pipeline.Contact, c.ClientHoldTime

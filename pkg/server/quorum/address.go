@@ -28,7 +28,7 @@ import (
 const whoMark int64 = -0x7a6b77686f
 
 // isElsewhere reports whether the sender of a packet is not at the address of the member whose id it has. It may wait for the
-// network. The address with which the ensemble last served counts too: a member is there until a roll has moved it.
+// network.
 func (e *election) isElsewhere(p zab.Packet) bool {
 	listed := e.member(p.From)
 	if !e.cfg.CheckAddress || listed == nil || p.Sender == nil {
@@ -40,12 +40,7 @@ func (e *election) isElsewhere(p zab.Packet) bool {
 	if known {
 		return false
 	}
-	places := []config.Server{*listed}
-	if e.cfg.Served != nil {
-		if was, ok := e.cfg.Served.Server(int64(p.From)); ok && !slices.Equal(was.Addresses, listed.Addresses) {
-			places = append(places, was)
-		}
-	}
+	places := e.placesOf(*listed)
 	if !slices.ContainsFunc(places, func(m config.Server) bool { return comesFrom(e.ctx, p, m) }) &&
 		!slices.ContainsFunc(places, func(m config.Server) bool { return e.answersAt(p, m) }) {
 		return true
@@ -54,6 +49,24 @@ func (e *election) isElsewhere(p zab.Packet) bool {
 	defer e.mu.Unlock()
 	e.placed[p.From] = p.Sender.Run
 	return false
+}
+
+// placesOf returns a member with each address at which it may be. While a roll changes the member lists, these include the one
+// with which the ensemble last served, and the new one.
+func (e *election) placesOf(listed config.Server) (places []config.Server) {
+	add := func(m config.Server, ok bool) {
+		if ok && !slices.Equal(m.Addresses, listed.Addresses) {
+			places = append(places, m)
+		}
+	}
+	if e.cfg.NewAddress != nil { // first, because the former machine may be dead, and a question to it takes long
+		add(e.cfg.NewAddress(listed.ID))
+	}
+	places = append(places, listed)
+	if e.cfg.Served != nil {
+		add(e.cfg.Served.Server(listed.ID))
+	}
+	return places
 }
 
 // comesFrom reports whether a packet comes from a host of a member, and its sender claims no other port there.

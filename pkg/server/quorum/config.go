@@ -41,7 +41,9 @@ type Config struct {
 	TLS  *TLS  // nil: neither port knows TLS
 	// CheckAddress refuses a server of zkctl that has the id of a member, but is not at its address (quorum.checkAddress).
 	CheckAddress bool
-	run          uint64 // see [zab.Config.Run]
+	// NewAddress returns a member that an operator is moving to another address. It may block, and may be nil.
+	NewAddress func(sid int64) (config.Server, bool)
+	run        uint64 // see [zab.Config.Run]
 
 	// What the disk holds, see zab.Config.
 	Epochs   zab.Epochs

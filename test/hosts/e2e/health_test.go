@@ -94,8 +94,10 @@ func unexaminedHost(t *testing.T, w *world) {
 	says(t, w.finds(t, inv, "host-not-examined"), h.Name+": host-not-examined", "sudo")
 }
 
+// Only an ensemble without a generated password lets a removed server in again.
 func removedHostBoots(t *testing.T, w *world) {
-	inv := w.installed(t)
+	w.bare(t)
+	inv := w.installedWith(t, inventorySpec{extra: "auth: {servers: {open: true}}"})
 	h := w.Others(w.Leader(t, inv))[0]
 	must(t, h.Kill(t.Context()))
 	w.OK(t, "remove", h.Name, "-i", inv, "--yes")

@@ -118,8 +118,11 @@ func ensembleFaults() []fault {
 			id := execIn(t, s.h, `cat "$1"/myid`, s.data)
 			list := execIn(t, s.h, `grep '^server[.]' "$1"`, s.config)
 			list = strings.ReplaceAll(list, s.h.Addr.String()+":", s.Operator.Addr.String()+":")
-			s.Expect(t, 0, fmt.Sprintf(`mkdir second && cd second && echo %s >myid &&
-printf 'dataDir=%%s\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" '%s' >zoo.cfg && zkctl server start --config zoo.cfg`, id, list))
+			list += "\n" + execIn(t, s.h, `grep '^quorum[.]' "$1"`, s.config)
+			logins := s.Write(t, "jaas.conf", execIn(t, s.h, `cat "$(sed -n 's/^java.security.auth.login.config=//p' "$1")"`, s.config)) // as a clone has them
+			s.Expect(t, 0, fmt.Sprintf(`mkdir second && mv %s second/ && cd second && echo %s >myid &&
+printf 'dataDir=%%s\njava.security.auth.login.config=%%s/jaas.conf\nclientPort=2181\ninitLimit=10\nsyncLimit=5\n%%s\n' "$PWD" "$PWD" '%s' >zoo.cfg &&
+zkctl server start --config zoo.cfg`, logins, id, list))
 			for _, o := range s.Others(s.h) {
 				s.expect(doctor.Code(condition.DuplicateServer), doctor.Warning, o)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestFirstVersion upgrades an ensemble that a released version installed, goes
@@ -42,29 +43,45 @@ func upgradeFrom(t *testing.T, commit string) {
 	writer := f.StartWriter(t) // what one version has written, all later ones must keep
 
 	// step runs a command of one version, after which the servers run another one, or the same.
-	step := func(by *fixture.Fixture, command string, then *fixture.Fixture) {
+	// Each rolling restart may need an election.
+	step := func(by *fixture.Fixture, command string, rolls int64, then *fixture.Fixture) {
 		t.Helper()
 		by.Expect(t, 0, line(command+" --yes"))
 		runs(t, then)
 		writer.Progress(t)
 		now := f.Healthy(t, inventory).Epoch()
-		if now > epoch+1 {
+		if now > epoch+rolls {
 			t.Errorf("%s %s: %d elections", by.Program, command, now-epoch)
 		}
 		epoch = now
 	}
-	step(f, "upgrade", f)
+	step(f, "upgrade", 1, f)
 	hasIdentity(t, f, epoch, commit)
-	step(f, "install", f) // today's configuration
-	step(f, "rollback", &old)
+	wantClosed(t, f, false)
+	step(f, "install", 3, f) // today's defaults
+	wantClosed(t, f, true)
+	step(f, "rollback", 1, &old)
 	old.Expect(t, 0, line("status"))
-	old.Expect(t, 0, line("plan"))
-	step(&old, "restart", &old)
-	step(f, "upgrade", f)
-	step(f, "install", f)
+	if slices.Index(ensemble.Releases(), commit) >= 2 { // the first two do not manage logins
+		old.Expect(t, 1, line("install --yes"), "use-zkctl-0.7.0-or-newer")
+	} else {
+		old.Expect(t, 0, line("plan"))
+	}
+	step(&old, "restart", 1, &old)
+	wantClosed(t, f, true)
+	step(f, "upgrade", 1, f)
+	step(f, "install", 1, f)
 	f.Verify(t, writer)
 	for _, file := range []string{inventory, pull(t, f)} {
 		f.Expect(t, 0, "zkctl plan -i "+file, "nothing to do")
+	}
+}
+
+// wantClosed checks whether the servers refuse one that is no member.
+func wantClosed(t *testing.T, f *fixture.Fixture, closed bool) {
+	t.Helper()
+	if slices.ContainsFunc(f.Servers, func(h *testbed.Host) bool { return f.AdmitsStranger(t.Context(), h) }) == closed {
+		t.Errorf("the servers refuse a stranger: %v, want %v", !closed, closed)
 	}
 }
 
@@ -76,7 +93,7 @@ func pull(t *testing.T, f *fixture.Fixture) string {
 
 // hasIdentity checks that the hosts have the inventory, and refuse that of
 // another ensemble. An upgrade does not change the configuration, so a plan
-// restarts no server only if the release wrote the same as today's version.
+// has just today's defaults left to do.
 func hasIdentity(t *testing.T, f *fixture.Fixture, epoch int64, commit string) {
 	t.Helper()
 	plan := func(file string) string {
@@ -89,13 +106,16 @@ func hasIdentity(t *testing.T, f *fixture.Fixture, epoch int64, commit string) {
 		t.Errorf("the plan of the inventory is\n%s\nand that of the one on the hosts\n%s", own, pulled)
 	}
 	pulled := testutil.JSON[install.Plan](t, []byte(plan(file)))
-	want := map[string][]string{"bddf668": {"profile"}}[commit] // it exported ZOOCFG as a path
+	want := []string{"logins", "configuration"}
+	if commit == "bddf668" { // it exported ZOOCFG as a path
+		want = append(want, "profile")
+	}
 	for _, h := range pulled.Hosts {
 		var steps []string
 		for _, c := range h.Changes {
 			steps = append(steps, c.Step)
 		}
-		if commit != ensemble.Releases()[0] && (len(h.Starts) > 0 || !slices.Equal(steps, want)) {
+		if commit != ensemble.Releases()[0] && !slices.Equal(slices.Compact(steps), want) {
 			t.Errorf("the plan of the inventory on the hosts does not have just the steps %q: %+v", want, h)
 		}
 	}

@@ -66,7 +66,8 @@ func operations() []operation {
 	return []operation{
 		{name: "grow from 1 to 3", from: members{voters: one}, to: to(members{voters: three}), run: install, elects: 1, usual: operatorDies},
 		{name: "grow from 3 to 5", from: members{voters: three}, to: to(members{voters: five}), run: install, elects: 1},
-		{name: "shrink from 5 to 3", from: members{voters: five}, to: keep(3), run: install, elects: 1},
+		// The hosts that leave keep the servers' password. Its change has three stages, each of which restarts the leader.
+		{name: "shrink from 5 to 3", from: members{voters: five}, to: keep(3), run: install, elects: 3},
 		{name: "shrink from 3 to 1", from: members{voters: three}, run: followers, elects: 2},
 		{name: "observer to voter", from: members{voters: three, observers: []int{4}}, to: to(members{voters: four}), run: install, elects: 1},
 		// The fourth voter mostly leads. Its successor needs all three others; if one misses the handover, as on a busy machine,

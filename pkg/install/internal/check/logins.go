@@ -66,8 +66,7 @@ func (j judge) clients() error {
 // outsiders refuses to require logins between the servers while one that the inventory lacks takes part. It would not get any.
 func (j judge) outsiders() error {
 	a := j.State.Auth
-	opens := func(name string) bool { return a.Found[name].Setup.Servers.Level < authplan.Required }
-	if a == nil || a.Goal.Servers.Level != authplan.Required || !slices.ContainsFunc(spec.Names(j.Hosts.Servers), func(name string) bool { return j.State.Serving[name] && opens(name) }) {
+	if a == nil || !a.WasOpen || a.Goal.Servers.Level != authplan.Required || j.Gate.Shared { // an operation on the members knows who leaves
 		return nil
 	}
 	var others []links.Guest
@@ -82,7 +81,7 @@ func (j judge) outsiders() error {
 	others = slices.DeleteFunc(others, func(g links.Guest) bool {
 		return slices.ContainsFunc(j.Hosts.Servers, func(v inventory.Server) bool { return v.ID == g.ID })
 	})
-	if len(others) == 0 || j.Gate.Shared { // an operation on the members has the leaving server among them
+	if len(others) == 0 {
 		return nil
 	}
 	names := humanize.List(lists.Map(others, func(g links.Guest) string { return fmt.Sprintf("server %d at %s", g.ID, g.Host) }))

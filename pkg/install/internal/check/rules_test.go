@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/internal/inplace"
 	"github.com/zkctl/zkctl/internal/readiness"
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/wire/links"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/internal/facts"
@@ -40,6 +41,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/safety"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/program"
+	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/test/pki"
 )
 
@@ -318,6 +320,17 @@ var tables = map[string][]row{
 		when("logins become necessary", "guarded", func(w *world) { w.State.Auth.Stages[0]["zk1"] = authplan.Setup{Clients: authplan.Required} }),
 		when("with --allow-lockout", "", dropsLogin, mayLockOut),
 	},
+	"outsiders": {
+		when("only members take part", "", closesServers),
+		when("a server follows that is no member", "the inventory lacks server 7 at 10.0.0.7", closesServers, guest(7)),
+		when("the inventory has that server", "", closesServers, guest(3)),
+		when("reconfig has added a member", "the inventory lacks server 8 at 10.0.0.8", closesServers, func(w *world) {
+			w.State.Members.List.Servers = []config.Server{{ID: 8, Addresses: []config.Address{{Host: "10.0.0.8"}}}}
+		}),
+		when("the servers stay open", "", guest(7), func(w *world) { w.State.Auth.WasOpen = true }),
+		when("it has the password", "", closesServers, guest(7), func(w *world) { w.State.Auth.WasOpen = false }),
+		when("with --allow-lockout", "would be locked out: server 7 at 10.0.0.7.", closesServers, guest(7), mayLockOut),
+	},
 	"older": {
 		when("it supports everything", ""),
 		when("it lacks a key", "ignores these keys of zoo.cfg: 4lw.checkACL", older(gather.Lacks{Keys: []string{"4lw.checkACL"}})),
@@ -331,6 +344,17 @@ var tables = map[string][]row{
 		when("with --allow-lockout", "change the ACLs of /app.", dropsLogin, strands, mayLockOut),
 		when("a super user stays", "", dropsLogin, strands, func(w *world) { w.State.Auth.Clients.SuperUser = "admin" }),
 	},
+}
+
+func closesServers(w *world) {
+	w.State.Auth.WasOpen, w.State.Auth.Goal.Servers.Level = true, authplan.Required
+}
+
+// guest lets a server follow the leader that is not in its member list.
+func guest(id int) func(*world) {
+	return func(w *world) {
+		w.statuses = []fourletter.Status{{Links: &links.Report{Guests: []links.Guest{{ID: id, Host: fmt.Sprint("10.0.0.", id)}}}}, {}, {}}
+	}
 }
 
 func older(l gather.Lacks) func(*world) { return func(w *world) { w.plan.Hosts()[1].Older = l } }

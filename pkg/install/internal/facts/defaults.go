@@ -3,12 +3,14 @@ package facts
 import (
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
 // This file has the safe defaults. An ensemble that comes from Apache ZooKeeper gets them when its migration is finished, so
@@ -47,13 +49,24 @@ func (a *Logins) generate(es *Ensemble, how spec.Mode, ensembleID string) {
 		return
 	}
 	login := authplan.Login{User: authplan.ServerUser}
-	if !how.NewPassword {
+	if !how.NewPassword && (!how.NewDefaults || !es.dropsHost()) {
 		login.Password = a.installedPassword(es, ensembleID)
 	}
 	if login.Password == "" {
 		login.Password = es.Hosts.NewPassword()
 	}
 	a.Goal.Servers = authplan.Peering{Level: authplan.Required, Uses: login}
+}
+
+// dropsHost reports whether a server that serves lists a member which the inventory lacks, or has on a new machine. An installation
+// does not reach the former host. With reconfigEnabled, that one stays a member.
+func (es *Ensemble) dropsHost() bool {
+	return slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+		return es.Serving[v.Name] && !spec.Reconfigures(v) && slices.ContainsFunc(es.Found[v.Name].Conf.Members, func(m config.Server) bool {
+			o := lists.First(es.Hosts.Servers, func(o inventory.Server) bool { return int64(o.ID) == m.ID })
+			return o.Name == "" || es.ListsElsewhere(v, o) && es.Found[o.Name].Conf.File == ""
+		})
+	})
 }
 
 // installedPassword returns the password that most servers accept, or "". Those that serve count more than all others. A retired

@@ -183,6 +183,11 @@ func (es *Ensemble) ListensElsewhere(v inventory.Server) bool {
 	return h.Conf.Settings.Value(key) != v.Config.Value(key) || h.Conf.Settings.Value(strings.TrimSuffix(key, "Address")) != strconv.Itoa(port)
 }
 
+// ListsElsewhere reports whether the member list of server v has another address for server o than the inventory.
+func (es *Ensemble) ListsElsewhere(v, o inventory.Server) bool {
+	return slices.ContainsFunc(serverid.Claims("", "", es.Found[v.Name].Conf.Members, nil), func(c serverid.Claim) bool { return c.ID == o.ID && !c.IsFor(o) })
+}
+
 // AllInstalled fails if a host other than the given one is not installed yet.
 func (es *Ensemble) AllInstalled(except string) error {
 	missing := lists.Filter(spec.Names(es.Hosts.Servers), func(name string) bool {

@@ -26,6 +26,7 @@ type Logins struct {
 	Versions map[string][]AuthVersion // of the chosen servers, for each stage
 
 	Generated bool     // the servers get a password that no inventory names
+	WasOpen   bool     // a server serves that admits other servers without a login
 	Strangers []string // see findStrangers
 
 	Passwords risk.PasswordChange      // what the plan does to them
@@ -53,6 +54,7 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 		if es.Hosts.Fail(a.checkWay(v, f, h.Runs && len(es.Hosts.Servers) > 1)) {
 			return nil
 		}
+		a.WasOpen = a.WasOpen || es.Serving[v.Name] && f.Setup.Servers.Level < authplan.Required
 		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.Hosts.Chosen(v), Known: h.Conf.File != "" && f.Readable, Setup: f.Setup,
 			Outside: h.Runs && len(es.Serving) > 0 && !es.Serving[v.Name], Runs: h.Runs, Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)})
 	}
@@ -180,7 +182,7 @@ func (a *Logins) Notes() []string {
 		return nil
 	}
 	out := lists.Map(a.Passwords.Set, func(p risk.Password) string { return "the password of " + p.User + " changes" })
-	if a.Generated && slices.ContainsFunc(slices.Collect(maps.Values(a.Found)), func(f authplan.Found) bool { return f.Setup.Servers.Level == authplan.Off }) && len(a.Stages) > 1 {
+	if a.Generated && a.WasOpen {
 		out = append(out, "the servers get a generated password, so that only members can join; auth.servers.open: true turns that off")
 	}
 	if !a.Stages.Complete(a.Goal) {

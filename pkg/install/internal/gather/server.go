@@ -257,6 +257,7 @@ type Record struct {
 
 	Clients clientaddr.Book  `json:"clients,omitempty"` // see spec.ClientBook
 	Names   map[int64]string `json:"names,omitempty"`   // of all servers by their ids, for the web page
+	Moves   clientaddr.Moves `json:"moves,omitempty"`   // since its start
 }
 
 // LogDir returns the directory of the log with which the server was started, or "" if that is unknown.

@@ -11,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/serverid"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/secure"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
@@ -29,6 +30,7 @@ func planStart(p *ops.Planner, v inventory.Server) {
 	c.Move, c.Rename, c.ForceNew = p.Moves[v.Name], pendingRename(p, v), needsForceNew(p, v)
 	start := plan.Start{Server: v.Name, Empty: startsEmpty(p, v), Do: c, Unlisted: p.State.AwaitsReconfig(v)}
 	if st.PID != 0 {
+		recordMoves(p, v)
 		stale := reasonsToRestart(p, c, st)
 		if len(stale) == 0 {
 			finishMove(p, c)
@@ -160,6 +162,26 @@ func recordClients(p *ops.Planner, v inventory.Server) {
 	p.Add(v.Name, "record the client ports of all servers in "+spec.RecordFile(v), action.Afresh(func(m *gather.Machine) action.Action {
 		rec := m.Record(v)
 		rec.Clients = book
+		return action.Record(v, rec)
+	}))
+}
+
+// recordMoves plans to tell a running server the members that get another address. It would refuse them there until its member
+// list has changed, and the restarts for that need their votes.
+func recordMoves(p *ops.Planner, v inventory.Server) {
+	has, moves := p.State.Records[v.Name].Moves, make(clientaddr.Moves)
+	for _, o := range p.Hosts.Servers {
+		id, member := int64(o.ID), serverid.Member(o).String()
+		if o.ID != v.ID && (has[id] == member || p.State.ListsElsewhere(v, o)) {
+			moves[id] = member
+		}
+	}
+	if maps.Equal(has, moves) {
+		return
+	}
+	p.Add(v.Name, "record the new addresses of servers in "+spec.RecordFile(v), action.Afresh(func(m *gather.Machine) action.Action {
+		rec := m.Record(v)
+		rec.Moves = moves
 		return action.Record(v, rec)
 	}))
 }
