@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
@@ -129,6 +130,25 @@ func TestServerLoginsOfAnInstalledEnsemble(t *testing.T) {
 	must(t, c.Close())
 	apply("")
 	sharedPassword(t, f)
+}
+
+func TestDefaultsOfZooCfg(t *testing.T) {
+	const words, address, login = "4lw.checkACL=true", "quorum.checkAddress=true", "quorum.auth.serverRequireSasl=true"
+	for keys, want := range map[string][]string{
+		"":                                     {words, address, login},
+		"config: {4lw.checkACL: false}":        {address, login},
+		"config: {quorum.checkAddress: false}": {words, login},
+		"auth: {servers: {open: true}}":        {words, address},
+		"config: {quorum.auth.enableSasl: false}": {words, address},
+		"version: 0.6.0": {words, login},
+	} {
+		f := newFakes(t, 3)
+		applyAll(t, f.session(t, withKeys(t, 3, keys), func(o *Options) { o.Binary = smallBinary(t, `{"version": "v0.6.0"}`) }))
+		cfg := f["zk1"].files["/etc/zkctl/zoo.cfg"].data
+		if got := lists.Filter([]string{words, address, login}, func(line string) bool { return strings.Contains(cfg, line) }); !slices.Equal(got, want) {
+			t.Errorf("with %q, zoo.cfg has %q, want %q", keys, got, want)
+		}
+	}
 }
 
 // An operator's own JAAS file has the clients, and the servers keep their password beside it.

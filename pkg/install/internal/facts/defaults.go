@@ -10,6 +10,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
@@ -21,13 +22,24 @@ func (es *Ensemble) withDefaults(settings inventory.Config) inventory.Config {
 	if es.Migrations.Open {
 		return settings
 	}
-	return migrate.WithDefaults(settings, inventory.Config{{Key: "4lw.checkACL", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"}})
+	defaults := inventory.Config{{Key: "4lw.checkACL", Value: "true"}}
+	if !es.pinsEarlierRelease() {
+		defaults = append(defaults, inventory.Setting{Key: "quorum.checkAddress", Value: "true"})
+	}
+	return migrate.WithDefaults(settings, defaults)
+}
+
+// pinsEarlierRelease reports whether the servers stay at a release without quorum.checkAddress and [authplan.KeyServersJAAS].
+func (es *Ensemble) pinsEarlierRelease() bool {
+	return program.Info{Version: "v" + es.Hosts.Servers[0].Version}.Older(program.Info{Version: "v0.7.0"})
 }
 
 // GeneratesPassword reports whether the inventory leaves the logins between the servers to zkctl.
 func (es *Ensemble) GeneratesPassword() bool {
 	a := es.Hosts.Servers[0].Auth.Servers
-	return !a.IsSet() && !a.IsOpen() && !es.Migrations.Open && !slices.ContainsFunc(es.Hosts.Servers, inventory.Server.OwnServerLogins)
+	return !a.IsSet() && !a.IsOpen() && !es.Migrations.Open && !slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+		return v.OwnServerLogins() || keepsClientLogins(v) && es.pinsEarlierRelease()
+	})
 }
 
 // HasGeneratedPassword reports whether a host has such a password already.
