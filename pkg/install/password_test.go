@@ -140,7 +140,7 @@ func TestDefaultsOfZooCfg(t *testing.T) {
 		"config: {quorum.checkAddress: false}": {words, login},
 		"auth: {servers: {open: true}}":        {words, address},
 		"config: {quorum.auth.enableSasl: false}": {words, address},
-		"version: 0.6.0": {words, login},
+		"version: 0.6.0": nil,
 	} {
 		f := newFakes(t, 3)
 		applyAll(t, f.session(t, withKeys(t, 3, keys), func(o *Options) { o.Binary = smallBinary(t, `{"version": "v0.6.0"}`) }))

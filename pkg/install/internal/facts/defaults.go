@@ -14,37 +14,35 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// This file has the safe defaults. An ensemble that comes from Apache ZooKeeper gets them when its migration is finished, so
-// that the way back stays open. Only the hosts know that, and not the inventory.
+// This file has the safe defaults. Some ensembles get them later, and only the hosts know that, not the inventory.
+
+// withoutDefaults reports whether the ensemble keeps its behaviour for now. That leaves the way back to Apache ZooKeeper open, and
+// lets a pinned release from before the defaults go on managing the hosts.
+func (es *Ensemble) withoutDefaults() bool {
+	pinned := program.Info{Version: "v" + es.Hosts.Servers[0].Version}
+	return es.Migrations.Open || pinned.Older(program.Info{Version: "v0.7.0"}) && !es.HasGeneratedPassword()
+}
 
 // withDefaults adds the safe defaults that a server's settings lack.
 func (es *Ensemble) withDefaults(settings inventory.Config) inventory.Config {
-	if es.Migrations.Open {
+	if es.withoutDefaults() {
 		return settings
 	}
-	defaults := inventory.Config{{Key: "4lw.checkACL", Value: "true"}}
-	if !es.pinsEarlierRelease() {
-		defaults = append(defaults, inventory.Setting{Key: "quorum.checkAddress", Value: "true"})
-	}
-	return migrate.WithDefaults(settings, defaults)
+	return migrate.WithDefaults(settings, inventory.Config{{Key: "4lw.checkACL", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"}})
 }
 
-// pinsEarlierRelease reports whether the servers stay at a release without quorum.checkAddress and [authplan.KeyServersJAAS].
-func (es *Ensemble) pinsEarlierRelease() bool {
-	return program.Info{Version: "v" + es.Hosts.Servers[0].Version}.Older(program.Info{Version: "v0.7.0"})
-}
-
-// GeneratesPassword reports whether the inventory leaves the logins between the servers to zkctl.
-func (es *Ensemble) GeneratesPassword() bool {
+// leavesServerLogins reports whether the inventory leaves the logins between the servers to zkctl.
+func (es *Ensemble) leavesServerLogins() bool {
 	a := es.Hosts.Servers[0].Auth.Servers
-	return !a.IsSet() && !a.IsOpen() && !es.Migrations.Open && !slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
-		return v.OwnServerLogins() || keepsClientLogins(v) && es.pinsEarlierRelease()
-	})
+	return !a.IsSet() && !a.IsOpen() && !slices.ContainsFunc(es.Hosts.Servers, inventory.Server.OwnServerLogins)
 }
 
-// HasGeneratedPassword reports whether a host has such a password already.
+// wantsPassword reports whether the servers should have a generated password.
+func (es *Ensemble) wantsPassword() bool { return es.leavesServerLogins() && !es.withoutDefaults() }
+
+// HasGeneratedPassword reports whether a host has logins between the servers that no inventory names.
 func (es *Ensemble) HasGeneratedPassword() bool {
-	return es.GeneratesPassword() && slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+	return es.leavesServerLogins() && !es.Migrations.Open && slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		return authplan.Managed(es.Found[v.Name].Conf.Settings).Is("quorum.auth.enableSasl", "true")
 	})
 }
@@ -57,7 +55,7 @@ func keepsClientLogins(v inventory.Server) bool {
 // generate makes a generated password the goal, if the inventory leaves that to zkctl. A repair does not introduce one.
 func (a *Logins) generate(es *Ensemble, how spec.Mode, ensembleID string) {
 	installed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return es.Found[v.Name].Conf.File != "" })
-	if a.Generated = es.HasGeneratedPassword() || es.GeneratesPassword() && (how.NewDefaults || !installed); !a.Generated {
+	if a.Generated = es.HasGeneratedPassword() || es.wantsPassword() && (how.NewDefaults || !installed); !a.Generated {
 		return
 	}
 	login := authplan.Login{User: authplan.ServerUser}

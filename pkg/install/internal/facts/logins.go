@@ -38,7 +38,7 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 	managed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		return spec.AuthMark(es.Found[v.Name].Conf.Settings) != "" || es.Found[v.Name].Runs && es.Records[v.Name].Auth != ""
 	})
-	if !managed && !es.Hosts.Servers[0].Auth.IsSet() && !es.GeneratesPassword() {
+	if !managed && !es.Hosts.Servers[0].Auth.IsSet() && !es.wantsPassword() {
 		return nil
 	}
 	a := es.readAuthPlan(managed, how)
@@ -77,7 +77,7 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 // readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.
 func (es *Ensemble) readAuthPlan(managed bool, how spec.Mode) *Logins {
 	a := &Logins{WantedAuth: gather.OutlineOf(es.Hosts.Servers[0].Auth), Found: make(map[string]authplan.Found), Versions: make(map[string][]AuthVersion)}
-	if managed || a.Goal != (authplan.Setup{}) || es.GeneratesPassword() { // an inventory with only ACLs leaves other logins alone
+	if managed || a.Goal != (authplan.Setup{}) || es.wantsPassword() { // an inventory with only ACLs leaves other logins alone
 		es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
 			read := m.ReadLogins
 			if keepsClientLogins(v) {
