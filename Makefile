@@ -177,9 +177,9 @@ clean: ## remove what the targets made
 	rm -rf bin dist coverage.out
 
 .PHONY: api api-add
-api: ## does the code keep what released versions had? Go API, commands, JSON, inventory, metrics, files
+api: ## the two promises: what the user docs show keeps working, and what a release stored still opens
 	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl ./pkg/install/internal/apache/migrate \
 	  ./internal/notice ./pkg/install/internal/host/maintain ./pkg/install/internal/spec
 
-api-add: ## on main: add what is new to the lists of make api
+api-add: ## on main: add what is new to the lists of make api; to break an item on purpose, delete its line and put the upgrade step into CHANGELOG.md
 	go test -count=1 -run '^TestReleased' ./test/released ./cmd/zkctl -args -released.add

@@ -1,23 +1,22 @@
-// Package released checks that the code still has everything that released
-// versions had: the exported Go API, commands, flags, exit statuses, JSON fields
-// of the commands and of the AdminServer, inventory keys, metrics, and files that
-// later versions have to open.
-// Commit 82bbaf7 and every later main count as released.
+// Package released checks the two promises of CONTRIBUTING.md.
 //
-// testdata lists what released versions had, one item per line. The code may
-// have more items, but not fewer. On main, or after a release,
+// # A program that follows the user docs keeps working
+//
+// testdata lists the commands, flags, exit statuses, JSON fields of the commands
+// and of the AdminServer, inventory keys, metrics and Go names, one item per line.
+// The code may have more items, but not fewer. Of the Go API, only what the user
+// docs show or point to is listed: see documented in goapi_test.go. On main,
 //
 //	make api-add
 //
-// adds new items. It never removes a line, and fails if an item is missing.
-// There are no exceptions. Where the Go APIs of 82bbaf7 and bddf668 contradict
-// each other, the list has that of bddf668, and CHANGELOG.md has the upgrade step.
+// adds new items. It never removes a line, and fails if an item is missing. To
+// break an item where users gain, delete its lines, and put the upgrade step into
+// CHANGELOG.md.
 //
-// Two kinds of Go names are refused, unless the list has them already:
-//   - Exported names in the server's working packages. These are all public packages
-//     below pkg/server except config, servertest and zab, which are meant for other programs.
-//   - Signatures, fields and variables with a type of an internal package, unless an
-//     alias gives that type a public name.
+// # Data stays
+//
+// What any release stored opens whole in every later one, as it is or through a
+// tested migration. A new format gets a test with files of the old one.
 //
 // testdata/files holds files that released versions wrote. TestReleasedFiles and
 // TestReleasedInstallation open them, and TestWriteFiles creates them with the

@@ -13,28 +13,41 @@ const module = "github.com/zkctl/zkctl/"
 
 // goAPI is what other programs can use of some packages, one fact per line:
 //
-//	pkg/purge: package
-//	pkg/purge.Plan: struct
-//	pkg/purge.Plan.Files: field []string
+//	pkg/client: package
+//	pkg/client.Config: struct
+//	pkg/client.Config.Servers: field []string
 //
 // A type may have several names. Its fields and methods are listed under one of them, and lines are
-// compared by that name. So a type can move to another package if an alias stays behind.
+// compared by that name. So a type can move to another package if an alias stays behind. The fields and
+// methods of a type of an undocumented package count only if a documented package has an alias for it.
 type goAPI struct {
 	lines []string
 	// names has the name under which each type is listed. A type without a public name is "_.Name".
 	names map[*types.TypeName]string
 	// aliases maps the other names of a type to that name.
 	aliases map[string]string
-	// homes has the package of each type that is listed as "_.Name".
-	homes   map[string]string
 	pending []*types.Named // these have a name, but no lines yet
 }
 
-// isPublic reports whether other modules may import a package.
-func isPublic(path string) bool {
-	path, ours := strings.CutPrefix(path, module)
-	parts := strings.Split(path, "/")
-	return ours && slices.Contains([]string{"pkg", "inventory", "templates"}, parts[0]) && !slices.Contains(parts, "internal")
+// documented has the Go API that the user docs show or point to: whole packages, or some names of one.
+var documented = map[string][]string{
+	"pkg/client":            nil,
+	"pkg/recipes":           nil,
+	"pkg/server":            nil,
+	"pkg/server/servertest": nil,
+	"pkg/server/config":     {"Load", "Parse", "Config", "Config.ReadMyID"},
+}
+
+// isDocumented reports whether a package is in [documented].
+func isDocumented(p *types.Package) bool {
+	_, ok := documented[strings.TrimPrefix(p.Path(), module)]
+	return ok
+}
+
+// isPromised reports whether the docs cover a name such as pkg/server/config.Config.ReadMyID.
+func isPromised(name string) bool {
+	pkg, within, _ := strings.Cut(name, ".")
+	return documented[pkg] == nil || within == "" || slices.Contains(documented[pkg], within)
 }
 
 func qualified(o types.Object) string {
@@ -44,12 +57,12 @@ func qualified(o types.Object) string {
 	return strings.TrimPrefix(o.Pkg().Path(), module) + "." + o.Name()
 }
 
-// describe returns the API of the public packages among pkgs.
+// describe returns the API of the documented packages among pkgs.
 func describe(pkgs []*types.Package) *goAPI {
-	a := &goAPI{names: map[*types.TypeName]string{}, aliases: map[string]string{}, homes: map[string]string{}}
+	a := &goAPI{names: map[*types.TypeName]string{}, aliases: map[string]string{}}
 	var objects []types.Object
 	for _, p := range pkgs {
-		if !isPublic(p.Path()) {
+		if !isDocumented(p) {
 			continue
 		}
 		a.add(strings.TrimPrefix(p.Path(), module), "package")
@@ -89,39 +102,11 @@ func (a *goAPI) missing(from, list []string) []string {
 	return slices.DeleteFunc(slices.Clone(from), func(line string) bool { return has[a.resolve(line)] })
 }
 
-// isWorking reports whether a package is public, but exists for the server's own use.
-func isWorking(pkg string) bool {
-	forOthers := []string{"pkg/server/config", "pkg/server/servertest", "pkg/server/zab"}
-	return strings.HasPrefix(pkg, "pkg/server/") && isPublic(module+pkg) && !slices.Contains(forOthers, pkg)
-}
-
-// refused returns a message for each name that is not released and must not be, because nobody could take it back.
-func (a *goAPI) refused(released []string) (messages []string) {
-	known, seen := map[string]bool{}, map[string]bool{}
-	for _, line := range released {
-		name, _, _ := strings.Cut(line, ": ")
-		known[name], known[a.resolve(name)], seen[a.resolve(line)] = true, true, true
+func (a *goAPI) add(name, fact string) {
+	if isPromised(name) {
+		a.lines = append(a.lines, name+": "+fact)
 	}
-	for _, line := range a.lines {
-		name, fact, _ := strings.Cut(line, ": ")
-		pkg, _, _ := strings.Cut(name, ".")
-		home, hidden := a.homes[qualifiedName.FindString(name)]
-		if !known[name] && isWorking(cmp.Or(home, pkg)) {
-			messages = append(messages, name+": a new exported name in a working package of the server. It would be promised forever. "+
-				"Unexport it, or put it into a package below pkg/server/internal.")
-		}
-		for _, used := range qualifiedName.FindAllString(fact, -1) {
-			// The internal types that a release has exposed may go on using each other.
-			if strings.Contains("/"+cmp.Or(a.homes[used], used)+"/", "/internal/") && !seen[a.resolve(line)] && (!hidden || !known[used]) {
-				messages = append(messages, fmt.Sprintf("%s: uses the internal type %s, which would be promised forever. "+
-					"Use a public type, give this one a public name with an alias, or unexport the name.", name, strings.Replace(used, "_", a.homes[used], 1)))
-			}
-		}
-	}
-	return slices.Compact(messages)
 }
-
-func (a *goAPI) add(name, fact string) { a.lines = append(a.lines, name+": "+fact) }
 
 // nameType records o if it names a defined type. The definition gives the name if it is public, and
 // otherwise the first public alias.
@@ -142,9 +127,9 @@ func (a *goAPI) nameType(o types.Object) {
 	a.aliases[qualified(o)] = a.names[def]
 }
 
-// isHidden reports whether a type is ours, and other modules cannot name its definition.
+// isHidden reports whether a type is ours, and the docs do not name its definition.
 func isHidden(def *types.TypeName) bool {
-	return def.Pkg() != nil && strings.HasPrefix(def.Pkg().Path(), module) && (!def.Exported() || !isPublic(def.Pkg().Path()))
+	return def.Pkg() != nil && strings.HasPrefix(def.Pkg().Path(), module) && (!def.Exported() || !isDocumented(def.Pkg()))
 }
 
 func (a *goAPI) addObject(o types.Object) {
@@ -269,8 +254,10 @@ func (a *goAPI) named(t *types.Named) string {
 	}
 	if !ok && isHidden(t.Obj()) {
 		name = "_." + t.Obj().Name()
-		a.names[t.Obj()], a.homes[name] = name, strings.TrimPrefix(t.Obj().Pkg().Path(), module)
-		a.pending = append(a.pending, t.Origin())
+		a.names[t.Obj()] = name
+		if isDocumented(t.Obj().Pkg()) {
+			a.pending = append(a.pending, t.Origin())
+		}
 	}
 	if args := t.TypeArgs(); args.Len() > 0 {
 		name += "[" + join(args.Len(), func(i int) string { return a.text(args.At(i)) }) + "]"

@@ -61,7 +61,9 @@ func check(t *testing.T, dir, name, who string, today []string, missing func(fro
 }
 
 func message(list, who, line string) string {
-	return fmt.Sprintf("%s: %s: gone or changed since a release. That breaks %s. Keep what there was, if need be beside the new and marked Deprecated.", list, line, who)
+	return fmt.Sprintf("%s: %s: gone or changed since a release. That breaks %s. Restore it. "+
+		"If users gain by the break, or the user docs never showed the item, delete the line from test/released/testdata/%[1]s.txt. "+
+		"A break needs an upgrade step in CHANGELOG.md.", list, line, who)
 }
 
 // lines returns the lines of a list without comments and empty lines.

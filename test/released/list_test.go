@@ -34,5 +34,5 @@ func TestMissing(t *testing.T) {
 
 func TestMessageSaysWhatAndWhom(t *testing.T) {
 	got := message("commands", "scripts that call zkctl", "zkctl plan --only")
-	testutil.Contains(t, got, "zkctl plan --only: gone", "scripts that call zkctl", "Deprecated")
+	testutil.Contains(t, got, "zkctl plan --only: gone", "scripts that call zkctl", "delete the line from test/released/testdata/commands.txt", "upgrade step")
 }
