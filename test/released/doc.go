@@ -18,9 +18,9 @@
 // What any release stored opens whole in every later one, as it is or through a
 // tested migration. A new format gets a test with files of the old one.
 //
-// testdata/files holds files that released versions wrote. TestReleasedFiles and
-// TestReleasedInstallation open them, and TestWriteFiles creates them with the
-// binary of a release. The keys among them were made for these tests only.
+// testdata/files holds files that released versions wrote. TestReleasedFiles,
+// TestReleasedInstallation and TestReleasedPinned open them, and TestWriteFiles creates
+// them with the binary of a release. The keys among them were made for these tests only.
 // The folders migrated* are copied from hosts of test/hosts/migration, during and after
 // zkctl migrate, and after a scheduled backup. The folder operated is copied from a local
 // ensemble during a restart in place and a restart --run, and after zkctl recover;

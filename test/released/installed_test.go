@@ -83,7 +83,8 @@ func (in installation) portable(t *testing.T, text []byte) []byte {
 // hasPaths reports whether a file of an installation is text that may name its
 // directory.
 func hasPaths(file string) bool {
-	return slices.Contains([]string{"hosts.yaml", "zoo.cfg", "zkctl.json", "changes.log", "zkctl.events"}, filepath.Base(file))
+	return slices.Contains([]string{"hosts.yaml", "zoo.cfg", "zkctl.json", "changes.log", "zkctl.events"}, filepath.Base(file)) ||
+		filepath.Dir(file) == ".zkctl/host"
 }
 
 // writeInstalled installs an ensemble and saves its files, a backup and exports.
@@ -116,6 +117,12 @@ func writeInstalled(t *testing.T, version string) {
 	save(t, to+".json", dump(t, in.file("zk1")))
 	save(t, to+".history.json", in.zkctl(t, "history", "-o", "json"))
 	save(t, to+".events.json", in.zkctl(t, "events", "--last", "1000", "-o", "json"))
+	in.keep(t, to)
+}
+
+// keep copies the files of an installation, without its program and its logs.
+func (in installation) keep(t *testing.T, to string) {
+	t.Helper()
 	must(t, fs.WalkDir(os.DirFS(string(in)), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -133,6 +140,21 @@ func writeInstalled(t *testing.T, version string) {
 		}
 		save(t, filepath.Join(to, path), text)
 		return err
+	}))
+}
+
+// restore reverts keep.
+func (in installation) restore(t *testing.T, from string) {
+	t.Helper()
+	must(t, fs.WalkDir(os.DirFS(from), ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return errors.Join(err, os.MkdirAll(in.file(path), 0o700))
+		}
+		text, err := os.ReadFile(filepath.Join(from, path))
+		if hasPaths(path) {
+			text = bytes.ReplaceAll(text, []byte("DIR"), []byte(in))
+		}
+		return errors.Join(err, os.WriteFile(in.file(path), text, 0o600))
 	}))
 }
 
@@ -157,16 +179,7 @@ func openInstalled(t *testing.T, from string) {
 	network := networkOf(t, filepath.Join(from, "zk1", "conf"))
 	claim(t, network)
 	in := newInstallation(t)
-	must(t, fs.WalkDir(os.DirFS(from), ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return errors.Join(err, os.MkdirAll(in.file(path), 0o700))
-		}
-		text, err := os.ReadFile(filepath.Join(from, path))
-		if hasPaths(path) {
-			text = bytes.ReplaceAll(text, []byte("DIR"), []byte(in))
-		}
-		return errors.Join(err, os.WriteFile(in.file(path), text, 0o600))
-	}))
+	in.restore(t, from)
 	same(t, "the content", from+".json", dump(t, in.file("zk1")))
 	same(t, "the history", from+".history.json", in.zkctl(t, "history", "-o", "json"))
 	same(t, "the events", from+".events.json", in.zkctl(t, "events", "--last", "1000", "-o", "json"))

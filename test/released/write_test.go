@@ -21,8 +21,8 @@ import (
 
 var write = flag.String("released.write", "", "let the zkctl that ZKCTL_TEST_BINARY names write files, into testdata/files/`VERSION`")
 
-// TestWriteFiles creates the files that TestReleasedFiles and
-// TestReleasedInstallation open:
+// TestWriteFiles creates the files that TestReleasedFiles,
+// TestReleasedInstallation and TestReleasedPinned open:
 //
 //	ZKCTL_TEST_BINARY=/path/to/zkctl go test ./test/released -run TestWriteFiles -released.write 1.2.3
 func TestWriteFiles(t *testing.T) {
@@ -42,6 +42,7 @@ func TestWriteFiles(t *testing.T) {
 		t.Run(kind.name, func(t *testing.T) { writeServer(t, filepath.Join(to, kind.name), kind.servers) })
 	}
 	t.Run("installed", func(t *testing.T) { writeInstalled(t, to) })
+	t.Run("pinned", func(t *testing.T) { writePinned(t, to) })
 }
 
 // writeServer saves the files of the first of n servers.
