@@ -19,6 +19,7 @@
 //	dial.go       connects to a target: jumps, login, host key
 //	link.go       what both clients offer after a login
 //	openssh.go    finds or starts a control master of OpenSSH; openssh_login.go answers its questions, and mux.go talks to it
+//	openssh_share.go decides whether the user's own master may be used
 //	hop.go        resolves the settings of one login from the inventory, the ssh config and ssh's defaults
 //	sshconfig.go  reads the ssh config as ssh does
 //	knownhosts.go checks host keys

@@ -47,9 +47,9 @@ type identity struct {
 
 func (h *hop) addr() string { return net.JoinHostPort(h.host, h.port) }
 
-// String identifies the hop among the bastions.
+// String identifies the hop among the bastions. Hops that connect, check the host or log in differently share no connection.
 func (h *hop) String() string {
-	name := h.user + "@" + h.addr() + " as " + h.keys.name
+	name := fmt.Sprintf("%s@%s over %s from %q as %s in %q with %v", h.user, h.addr(), h.network, h.bind, h.keys.name, h.keys.files, h.identities)
 	if h.command != nil {
 		name += " through " + h.command.line
 	}

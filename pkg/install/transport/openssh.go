@@ -135,15 +135,28 @@ func (ms *masters) dial(ctx context.Context, t Target) (*connection, error) {
 // An sshCall is a target with the arguments and the settings of its ssh.
 type sshCall struct {
 	Target
-	args     []string
-	settings url.Values // as ssh -G prints them
+	args       []string
+	settings   url.Values // as ssh -G prints them
+	fromConfig bool       // it is a bastion that ProxyJump names
 }
 
 // plainName matches names that are no option of ssh, and mean nothing to the shell of a ProxyCommand.
 var plainName = regexp.MustCompile(`^[\pL\pN_:][\pL\pN_.:%+=/@-]*$`).MatchString
 
-// resolve asks ssh how it would connect.
+// resolve returns the call with which zkctl connects. The known hosts of a target count even if the ssh config accepts other keys.
 func (ms *masters) resolve(ctx context.Context, t Target) (sshCall, error) {
+	if len(t.KnownHosts) == 0 {
+		t.KnownHosts = ms.opts.KnownHosts
+	}
+	call, err := ms.configured(ctx, t)
+	if len(t.KnownHosts) > 0 && call.settings.Get("stricthostkeychecking") != "true" {
+		call.settings.Set("stricthostkeychecking", "ask")
+	}
+	return call, err
+}
+
+// configured asks ssh how it would connect.
+func (ms *masters) configured(ctx context.Context, t Target) (sshCall, error) {
 	t.Name = cmp.Or(t.Name, t.Address)
 	call := sshCall{Target: t, settings: url.Values{}}
 	if !plainName(t.Address) || !plainName(strings.NewReplacer(`\`, "", " ", "").Replace(cmp.Or(t.User, "none"))) {
@@ -162,9 +175,7 @@ func (ms *masters) resolve(ctx context.Context, t Target) (sshCall, error) {
 	for _, name := range t.IdentityFiles {
 		add(true, "-o", "IdentityFile="+file(name))
 	}
-	for _, known := range [][]string{t.KnownHosts, ms.opts.KnownHosts} { // the first value counts
-		add(len(known) > 0, "-o", "UserKnownHostsFile="+strings.Join(lists.Map(known, file), " "), "-o", "GlobalKnownHostsFile="+os.DevNull)
-	}
+	add(len(t.KnownHosts) > 0, "-o", "UserKnownHostsFile="+strings.Join(lists.Map(t.KnownHosts, file), " "), "-o", "GlobalKnownHostsFile="+os.DevNull)
 	cmd, said := exec.CommandContext(ctx, ms.opts.ssh, slices.Concat(call.args, []string{"-G", "--", t.Address})...), &tail{}
 	cmd.Stderr, cmd.WaitDelay = said, proxyGrace
 	out, _, err := limit.Output(cmd, limit.SSH)
@@ -206,9 +217,22 @@ func (c sshCall) jumps() []Target {
 	return all
 }
 
+// lastJump returns the bastion next to the host, with the others as its own bastions.
+func (c sshCall) lastJump() (last Target, ok bool) {
+	jumps := c.jumps()
+	if len(jumps) == 0 {
+		return last, false
+	}
+	last = jumps[len(jumps)-1]
+	if len(jumps) > 1 {
+		last.Bastions = jumps[:len(jumps)-1]
+	}
+	return last, true
+}
+
 // shared returns a master for a host: that of an earlier call, the user's own, or a new one. behind has the calls that wait for it.
 func (ms *masters) shared(ctx context.Context, call sshCall, behind []string) (_ *master, err error) {
-	key := fmt.Sprintf("%q %q %v", call.Address, call.args, call.jumps())
+	key := fmt.Sprintf("%q %q %v %t", call.Address, call.args, call.jumps(), call.isDirect())
 	if slices.Contains(behind, key) {
 		return nil, &problem.Problem{Op: "connect", On: call.Name, Err: errors.New("ProxyJump leads back to this host"), Do: "check the ssh config for ProxyJump settings that refer to each other"}
 	}
@@ -218,8 +242,8 @@ func (ms *masters) shared(ctx context.Context, call sshCall, behind []string) (_
 	ms.mu.Unlock()
 	s.Lock()
 	defer s.Unlock()
-	if socket := call.settings.Get("controlpath"); s.master == nil && socket != "" {
-		s.master = call.master(socket)
+	if s.master == nil {
+		s.master = ms.usersMaster(ctx, call)
 	}
 	if s.master != nil && s.answers(ctx, call.ConnectTimeout) {
 		return s.master, nil
@@ -232,22 +256,19 @@ func (ms *masters) shared(ctx context.Context, call sshCall, behind []string) (_
 // start logs in, and returns a new master. Hosts share the master of their bastion, so that asks only once.
 func (ms *masters) start(ctx context.Context, call sshCall, behind []string) (*master, error) {
 	var route []string
-	if jumps := call.jumps(); len(jumps) > 0 {
-		last := jumps[len(jumps)-1]
-		if len(jumps) > 1 {
-			last.Bastions = jumps[:len(jumps)-1]
-		}
+	if last, ok := call.lastJump(); ok {
 		jump, err := ms.resolve(ctx, last)
 		if err != nil {
 			return nil, err
 		}
+		jump.fromConfig = call.Bastions == nil || call.fromConfig
 		via, err := ms.shared(ctx, jump, behind)
 		if err != nil {
 			return nil, err
 		}
 		relay := QuoteAll(ms.opts.ssh, "-F", os.DevNull, "-o", "ProxyCommand=false", "-S", strings.ReplaceAll(via.socket, "%", "%%"))
-		route = []string{"-o", "ProxyCommand=" + strings.ReplaceAll(relay, "%", "%%") + " -W '[%h]:%p' bastion"}
-	} else if jumps != nil {
+		route = []string{"-o", "ProxyUseFdpass=no", "-o", "ProxyCommand=" + strings.ReplaceAll(relay, "%", "%%") + " -W '[%h]:%p' bastion"}
+	} else if call.Bastions != nil {
 		route = []string{"-o", "ProxyCommand=none"}
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -79,8 +79,11 @@ func (l *sshLogin) options(socket string) []string {
 	every := max(o.KeepAlive/time.Second, 1)
 	options := []string{"ControlMaster=yes", "ControlPath=" + socket, "ControlPersist=10", "ClearAllForwardings=yes", "PermitLocalCommand=no", "LogLevel=INFO",
 		fmt.Sprintf("ServerAliveInterval=%d", every), fmt.Sprintf("ServerAliveCountMax=%d", max(o.Patience/time.Second/every, 1))}
-	if o.AcceptNewHostKeys && l.settings.Get("stricthostkeychecking") == "ask" {
-		options = append(options, "StrictHostKeyChecking=accept-new")
+	if policy := l.settings.Get("stricthostkeychecking"); policy == "ask" { // resolve may have set it
+		if o.AcceptNewHostKeys {
+			policy = "accept-new"
+		}
+		options = append(options, "StrictHostKeyChecking="+policy)
 	}
 	if o.Askpass == "" {
 		options = append(options, "BatchMode=yes")

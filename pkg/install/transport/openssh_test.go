@@ -139,6 +139,7 @@ func TestOpenSSHUsersMaster(t *testing.T) {
 	c := newOpenSSH(t, "ControlPath /tmp/zkctl-test-master-%p\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null")
 	c.opts.KeepAlive, c.opts.Patience = 100*time.Millisecond, 3*time.Second
 	s := c.sshd(t, nil)
+	c.opts.KnownHosts = nil // the master has not checked them
 	w := startWire(t, s.addr())
 	byHand := func(args ...string) error {
 		return exec.Command(c.opts.ssh, append(args, "-p", w.port, w.host)...).Run()
