@@ -132,6 +132,9 @@ func (s *resolver) checkConflicts(servers []Server) {
 		if server.Address == "" {
 			continue
 		}
+		if !s.oneWay(i, servers) {
+			continue
+		}
 		c.ports(i, server)
 		c.directories(i, server)
 		c.apache(i, server)
@@ -243,6 +246,21 @@ func (c *claims) reportConflicts() {
 		}
 		c.s.r.fault(k.at, hint, "%s and %s are on one machine (%s) and both have %s", first.Name, second.Name, second.Machine(), what)
 	}
+}
+
+// oneWay refuses a server that has the SSH address of an earlier one, but another port or other bastions. Servers with one address
+// share a connection, which would lead to the wrong machine.
+func (s *resolver) oneWay(i int, servers []Server) bool {
+	v := servers[i]
+	first := servers[slices.IndexFunc(servers, func(o Server) bool { return o.Machine() == v.Machine() })]
+	samePlace := func(a, b Bastion) bool { return a.Address == b.Address && cmp.Or(a.Port, 22) == cmp.Or(b.Port, 22) }
+	if v.Connection == ConnectLocal || cmp.Or(v.SSH.Port, 22) == cmp.Or(first.SSH.Port, 22) && slices.EqualFunc(v.SSH.Bastions, first.SSH.Bastions, samePlace) {
+		return true
+	}
+	s.r.fault(s.inv.places.at(hostPath(i)+".ssh", hostPath(i)),
+		"if they are two machines, give each a Host entry in ~/.ssh/config, and set ssh.address to its name; otherwise use the same port and bastions",
+		"%s and %s have one SSH address (%s), but different ssh.port or ssh.bastions", first.Name, v.Name, v.Machine())
+	return false
 }
 
 // loopback warns about an address that other machines cannot reach.

@@ -17,8 +17,9 @@ func TestOrderOfReleases(t *testing.T) {
 		{"2026-12-27 06:53 UTC", []string{"v0.3.0", "dev", "v0.0.0-20261227065323-39cc7d85c46e", "39cc7d85c46e"}},
 		{"2026-12-29 07:06 UTC", []string{"v0.4.0", "v0.4.0-dev", "v0.4.0-dev+0a0c0bc3f6a4"}},
 		{"2026-12-30 14:34 UTC", []string{"v0.5.0", "v0.5.0-dev", "v0.5.0-dev+a1f1d5dec1e1"}},
-		{"2026-12-31 00:00 UTC", []string{version, version + "+0123456789ab"}},
-		{"2027-01-01 00:00 UTC", []string{version, version + "+00000000000a.dirty"}},
+		{"2027-01-09 17:21 UTC", []string{"v0.6.0", "v0.6.0-dev"}},
+		{"2027-01-10 00:00 UTC", []string{version, version + "+0123456789ab"}},
+		{"2027-01-11 00:00 UTC", []string{version, version + "+00000000000a.dirty"}},
 	}
 	var earlier []program.Info
 	for _, r := range releases {
@@ -33,7 +34,7 @@ func TestOrderOfReleases(t *testing.T) {
 			earlier = append(earlier, next)
 		}
 	}
-	if !(program.Info{Version: "v0.5.0"}).Older(program.Info{Version: version}) {
-		t.Errorf("%s is not a number after v0.5.0", version)
+	if !(program.Info{Version: "v0.6.0"}).Older(program.Info{Version: version}) {
+		t.Errorf("%s is not a number after v0.6.0", version)
 	}
 }

@@ -68,16 +68,21 @@ func TestPin(t *testing.T) {
 	w.run(t, 0, "V="+next+" new rollback --yes -i variable.yaml 2>&1 | tail -n 1; new plan --exit-code", "set version to "+old)
 }
 
-// This zkctl manages the servers of the last release, which can still use the records on the hosts.
+// This zkctl manages the servers of a release, which can still use the records on the hosts. 0.5.0 cannot read the key version.
 func TestPinOfRelease(t *testing.T) {
-	sample.Long(t)
-	w, releases := newWorld(t), ensemble.Releases()
-	testutil.Must(t, os.Symlink(ensemble.Released(t, releases[len(releases)-1]), w.path("old")))
-	w.inventory(t, "hosts.yaml", "shop", "")
-	w.run(t, 0, "export ZKCTL_INVENTORY=hosts.yaml; old install --yes\n"+changeSetting+`cp hosts.yaml plain.yaml
-		echo "version: $(old version | cut -d' ' -f2)" >>hosts.yaml
-		zkctl install --yes; cmp old shop/zkctl; zkctl upgrade --yes; zkctl rollback --yes; zkctl plan --exit-code; cmp old shop/zkctl
-		old install --yes -i plain.yaml`)
+	releases := ensemble.Releases()
+	for commit, file := range map[string]string{"a1f1d5de": "plain.yaml", releases[len(releases)-1]: "hosts.yaml"} {
+		t.Run(commit, func(t *testing.T) {
+			sample.Long(t)
+			w := newWorld(t)
+			testutil.Must(t, os.Symlink(ensemble.Released(t, commit), w.path("old")))
+			w.inventory(t, "hosts.yaml", "shop", "")
+			w.run(t, 0, "export ZKCTL_INVENTORY=hosts.yaml; old install --yes\n"+changeSetting+`cp hosts.yaml plain.yaml
+				echo "version: $(old version | cut -d' ' -f2)" >>hosts.yaml
+				zkctl install --yes; cmp old shop/zkctl; zkctl upgrade --yes; zkctl rollback --yes; zkctl plan --exit-code; cmp old shop/zkctl
+				old install --yes -i `+file)
+		})
+	}
 }
 
 // Debian has no Terraform. A run of all cases uses the one in PATH. Otherwise, a function prints its output.
