@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/internal/testutil/fetch"
+	"github.com/zkctl/zkctl/internal/wire/hosttoken"
 )
 
 // runServer runs a server in this process, and returns its zoo.cfg and the port of its AdminServer.
@@ -76,6 +77,7 @@ func TestWebForwards(t *testing.T) {
 	address, err := bufio.NewReader(in).ReadString('\n')
 	testutil.Must(t, err)
 	testutil.Contains(t, fetch.Text(t, strings.TrimSpace(address)), "<title>ZooKeeper</title>")
+	checkKey(t, strings.TrimSpace(address), filepath.Dir(file))
 	cancel()
 	select {
 	case code := <-ended:
@@ -84,6 +86,38 @@ func TestWebForwards(t *testing.T) {
 		}
 	case <-time.After(30 * time.Second):
 		t.Error("it did not end")
+	}
+}
+
+// checkKey checks that only the page's requests with the key in the address act as the operator.
+func checkKey(t *testing.T, address, dataDir string) {
+	t.Helper()
+	base, key, _ := strings.Cut(address, "/#key=")
+	if key == "" || strings.Contains(string(testutil.ReadFile(t, filepath.Join(dataDir, hosttoken.FileName))), key) {
+		t.Fatalf("%s has no key of its own", address)
+	}
+	const closes = "/page/close-session"
+	for _, tt := range []struct {
+		path, login, host, origin string
+		want                      int
+	}{
+		{path: closes, login: "token " + key, want: http.StatusConflict}, // there is no such session
+		{path: closes, want: http.StatusUnauthorized},
+		{path: closes, login: "token GUESSED", want: http.StatusUnauthorized},
+		{path: closes, login: "ip", want: http.StatusForbidden},
+		{path: closes, login: "token " + key, origin: "http://site.example", want: http.StatusForbidden},
+		{path: closes, login: "token " + key, host: "site.example", want: http.StatusMisdirectedRequest},
+		{path: "/commands/restore", login: "token " + key, want: http.StatusUnauthorized},
+	} {
+		q, err := http.NewRequestWithContext(t.Context(), http.MethodPost, base+tt.path, strings.NewReader(`{"session": "0x1"}`))
+		testutil.Must(t, err)
+		q.Header, q.Host = http.Header{"Authorization": {tt.login}, "Origin": {tt.origin}}, tt.host
+		resp, err := http.DefaultClient.Do(q)
+		testutil.Must(t, err)
+		testutil.Must(t, resp.Body.Close())
+		if resp.StatusCode != tt.want {
+			t.Errorf("%+v: status %d", tt, resp.StatusCode)
+		}
 	}
 }
 

@@ -94,10 +94,13 @@ func (e *AdminError) Remedy() string {
 }
 
 // CloseSession ends a session, which deletes its ephemerals and locks. The server must lead the ensemble, and the
-// authorization (a scheme, a space and its data) must have all permissions on all znodes. Only zkctl's servers can do
-// this.
+// authorization (a scheme, a space and its data) must be one from [Server.Authorization] that may act on the server. Only
+// zkctl's servers can do this.
 func (s Server) CloseSession(ctx context.Context, id fourletter.SessionID, authorization string) error {
 	_, err := s.askAdmin(ctx, http.MethodPost, s.Admin+"/close_session?session="+id.String(), authorization)
+	if r, ok := errors.AsType[refusal](err); ok && strings.HasPrefix(r.Error(), "Unknown command") {
+		return fmt.Errorf("%s is Apache ZooKeeper, or keeps this command to its own host: use an inventory without --admin-port, or stop the client and let its session expire", s.Name)
+	}
 	return err
 }
 
@@ -163,6 +166,9 @@ func (s Server) sendAdmin(ctx context.Context, method, url, authorization string
 	req, err := http.NewRequestWithContext(ctx, method, url, nil)
 	if err != nil {
 		return nil, err
+	}
+	if s.Via != nil { // on a loopback address, the server refuses other names than its own
+		req.Host = "localhost"
 	}
 	if authorization != "" {
 		req.Header.Set("Authorization", authorization)

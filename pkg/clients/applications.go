@@ -33,8 +33,12 @@ func (s Server) Applications(ctx context.Context, query string) ([]byte, error) 
 	}
 	if r, _ := apps.Parse(text); r.Hidden > 0 { // the caller finds out if it is invalid
 		if again, err := s.askAs(ctx, apps.Word, query); err == nil {
-			return again, nil
+			text = again
 		}
+	}
+	r, _ := apps.Parse(text)
+	if all := s.reveal(ctx, r.Hidden, apps.Command+"?"+query); all != nil {
+		return all.Report, nil
 	}
 	return text, err
 }

@@ -22,6 +22,10 @@ type Server struct {
 	Via Dialer
 	// Credentials are used if the server hides paths; nil for none.
 	Credentials *Credentials
+	// Host is asked for the paths that Credentials do not reveal; nil for none.
+	Host *Host
+	// Token is the header Authorization that [Server.AsOperator] has read on the host. It replaces Credentials.
+	Token string
 }
 
 // A Dialer connects to an address with TCP.
@@ -41,6 +45,9 @@ func (s Server) Dump(ctx context.Context) (fourletter.DumpAnswer, error) {
 	a, err := ask(ctx, s, fourletter.Dump, fourletter.ParseDump, (*adminAnswer).dump)
 	if a.Hidden > 0 {
 		a = askAgain(ctx, s, fourletter.Dump, fourletter.ParseDump, a)
+	}
+	if all := s.reveal(ctx, a.Hidden, fourletter.Dump); all != nil { // the AdminServer tells less of the sessions
+		a.Ephemerals, a.Hidden = sessionPaths(all.Owners), all.Hidden
 	}
 	return a, err
 }
@@ -79,6 +86,9 @@ func (s Server) Busy(ctx context.Context) (fourletter.BusyAnswer, error) {
 	}
 	if a.Hidden > 0 {
 		a = askAgain(ctx, s, fourletter.Busy, fourletter.ParseBusy, a)
+	}
+	if all := s.reveal(ctx, a.Hidden, fourletter.Busy); all != nil {
+		a = all.busy()
 	}
 	return a, err
 }

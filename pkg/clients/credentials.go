@@ -32,6 +32,9 @@ func (c *Credentials) Err() error {
 	return *c.failure.Load()
 }
 
+// ErrNoLogin means that there is nothing to prove oneself with to an AdminServer.
+var ErrNoLogin = errors.New("the AdminServer needs a user with a password: name one with --auth-file")
+
 // errAnonymous means that there are no credentials, or that they could not be used.
 var errAnonymous = errors.New("not logged in")
 
@@ -90,8 +93,8 @@ func (s Server) askAs(ctx context.Context, word, argument string) ([]byte, error
 
 // askAdminAs gets the URL of a command. If that refuses it, or hides paths, it sends it again with a password.
 func (s Server) askAdminAs(ctx context.Context, command string) (*adminAnswer, error) {
-	a, err := s.askAdmin(ctx, http.MethodGet, command, "")
-	if s.Credentials == nil || !errors.As(err, new(unauthorized)) && (err != nil || a.Hidden+int64(a.Totals.Hidden) == 0) {
+	a, err := s.askAdmin(ctx, http.MethodGet, command, s.Token)
+	if s.Credentials == nil || s.Token != "" || !errors.As(err, new(unauthorized)) && (err != nil || a.Hidden+int64(a.Totals.Hidden) == 0) {
 		return a, err
 	}
 	header, failure := s.Authorization()
@@ -108,12 +111,14 @@ func (s Server) askAdminAs(ctx context.Context, command string) (*adminAnswer, e
 	return a, nil
 }
 
-// Authorization returns the header for the AdminServer, from s.Credentials. The header has the password itself. That of a
+// Authorization returns the header for the AdminServer, from s.Token or s.Credentials. The latter has the password itself. That of a
 // SASL user never crosses the network otherwise, so it is used only with SSH, TLS or a loopback address.
 func (s Server) Authorization() (string, error) {
-	errNone := errors.New("the AdminServer needs a user with a password: name one with --auth-file")
+	if s.Token != "" {
+		return s.Token, nil
+	}
 	if s.Credentials == nil {
-		return "", errNone
+		return "", ErrNoLogin
 	}
 	cfg, err := s.Credentials.Load()
 	switch {
@@ -122,9 +127,9 @@ func (s Server) Authorization() (string, error) {
 	case len(cfg.Auth) > 0:
 		return strings.TrimSpace(cfg.Auth[0].Scheme + " " + string(cfg.Auth[0].Data)), nil
 	case cfg.SASL == nil || cfg.SASL.Password == "":
-		return "", errNone
+		return "", ErrNoLogin
 	case !s.privateAdmin():
-		return "", fmt.Errorf("the password of %s would go to %s without encryption: run the command on that host, or allow it with a line digest:USER:PASSWORD in --auth-file", cfg.SASL.User, s.Admin)
+		return "", fmt.Errorf("the password of %s would go to %s without encryption: leave out --admin-port, or allow it with a line digest:USER:PASSWORD in --auth-file", cfg.SASL.User, s.Admin)
 	}
 	return fmt.Sprintf("digest %s:%s", cfg.SASL.User, cfg.SASL.Password), nil
 }

@@ -134,8 +134,11 @@ func addSessions(d *fourletter.DumpAnswer, get func(fourletter.SessionID) *Sessi
 	}
 }
 
-// best returns the dump of the leader, which is the newest, or any other.
+// best returns the dump of the leader, which is the newest, or any other. Those that hide nothing come first.
 func best(dumps []*fourletter.DumpAnswer) *fourletter.DumpAnswer {
+	if whole := lists.Filter(dumps, func(d *fourletter.DumpAnswer) bool { return d.Hidden == 0 }); len(whole) > 0 {
+		dumps = whole
+	}
 	for _, d := range dumps {
 		if !d.Learner && len(d.Sets) > 0 {
 			return d

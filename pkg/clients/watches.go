@@ -33,6 +33,9 @@ func QueryWatches(ctx context.Context, servers []Server, q watchquery.Query, pat
 		if ours {
 			r, err = s.askQuery(ctx, q)
 		}
+		if all := s.reveal(ctx, int64(r.Totals.Hidden), watchquery.Command+"?"+q.Encode()); all != nil {
+			r.Result = all.Result
+		}
 		if errors.Is(err, errNoQuery) {
 			r, err = s.runQuery(ctx, q)
 		}

@@ -76,7 +76,7 @@ func TestAdminShapes(t *testing.T) {
 	for _, file := range files {
 		name := strings.TrimSuffix(filepath.Base(file), ".json")
 		text := testutil.ReadFile(t, file)
-		resp, got := get("GET", "/commands/"+name, "", nil)
+		resp, got := get("GET", "/commands/"+name, r.token(t).Authorization(), nil)
 		var theirs, ours any
 		testutil.Must(t, json.Unmarshal(text, &theirs))
 		if err := json.Unmarshal(got, &ours); err != nil {
@@ -116,7 +116,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 	dir := t.TempDir()
 	r, get := runAdmin(t, dir, "")
 	c := r.dial(t)
-	const auth = "digest root:secret"
+	auth := r.token(t).Authorization()
 	gozk.Create(t, c, "/kept", "first", 0)
 	resp, snapshot := get("GET", "/commands/snapshot?streaming=true", auth, nil)
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Last_zxid") == "" || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(snapshot)) {
@@ -210,14 +210,15 @@ func TestShedConnections(t *testing.T) {
 	for range 4 { // these clients do not connect again
 		rawconn.Session(t, r.address, 40*time.Second, patience)
 	}
+	root := r.token(t).Authorization()
 	for _, c := range []struct {
 		auth, body   string
 		status       int
 		shed, remain int
 	}{
-		{"", `{"percentage": 100}`, 401, 0, 4},
-		{"ip", ``, 400, 0, 4}, {"ip", `{}`, 400, 0, 4}, {"ip", `{"percentage": 101}`, 400, 0, 4}, {"ip", `{"percentage": "all"}`, 400, 0, 4},
-		{"ip", `{"percentage": 0}`, 200, 0, 4}, {"ip", `{"percentage": 25}`, 200, 1, 3}, {"ip", `{"percentage": "100"}`, 200, 3, 0},
+		{"", `{"percentage": 100}`, 401, 0, 4}, {"ip", `{"percentage": 100}`, 403, 0, 4},
+		{root, ``, 400, 0, 4}, {root, `{}`, 400, 0, 4}, {root, `{"percentage": 101}`, 400, 0, 4}, {root, `{"percentage": "all"}`, 400, 0, 4},
+		{root, `{"percentage": 0}`, 200, 0, 4}, {root, `{"percentage": 25}`, 200, 1, 3}, {root, `{"percentage": "100"}`, 200, 3, 0},
 	} {
 		resp, text := get("POST", "/commands/shed", c.auth, []byte(c.body))
 		var got struct {
@@ -235,16 +236,15 @@ func TestShedConnections(t *testing.T) {
 
 // TestAdminRate limits the rate of snapshots.
 func TestAdminRate(t *testing.T) {
-	r, get := runAdmin(t, t.TempDir(), "")
-	_ = r
-	resp, _ := get("GET", "/commands/snapshot", "digest a:b", nil)
-	again, _ := get("GET", "/commands/snap", "digest a:b", nil)
+	_, get := runAdmin(t, t.TempDir(), superDigest+"\n")
+	resp, _ := get("GET", "/commands/snapshot", superUser, nil)
+	again, _ := get("GET", "/commands/snap", superUser, nil)
 	if resp.StatusCode != 200 || again.StatusCode != 200 {
 		t.Errorf("without a limit: %d, %d", resp.StatusCode, again.StatusCode)
 	}
-	_, get = runAdmin(t, t.TempDir(), "admin.rateLimiterIntervalInMS=600000\n")
-	resp, _ = get("GET", "/commands/snapshot", "digest a:b", nil)
-	again, _ = get("GET", "/commands/snap", "digest a:b", nil)
+	_, get = runAdmin(t, t.TempDir(), superDigest+"\nadmin.rateLimiterIntervalInMS=600000\n")
+	resp, _ = get("GET", "/commands/snapshot", superUser, nil)
+	again, _ = get("GET", "/commands/snap", superUser, nil)
 	if resp.StatusCode != 200 || again.StatusCode != http.StatusTooManyRequests {
 		t.Errorf("with a limit: %d, %d", resp.StatusCode, again.StatusCode)
 	}

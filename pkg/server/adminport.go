@@ -35,6 +35,7 @@ func hostPort(host string, port int) string { return net.JoinHostPort(host, strc
 // continues without: another server on the same host may use it.
 func (s *Server) openAdmin(ctx context.Context) (*admin.Server, error) {
 	c := s.cfg.Admin
+	s.removeToken() // of a server that has crashed
 	if !c.Enabled {
 		return nil, nil //nolint:nilnil // a disabled AdminServer is not an error
 	}
@@ -45,6 +46,7 @@ func (s *Server) openAdmin(ctx context.Context) (*admin.Server, error) {
 	p, err := admin.Listen(ctx, o)
 	if err == nil {
 		s.log.Info("AdminServer", "address", p.Addr().String(), "commands", c.CommandURL)
+		s.writeToken(p.Addr())
 		return p, nil
 	}
 	_, configured := s.cfg.Raw["admin.serverPort"]

@@ -32,7 +32,7 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 	gozk.Create(t, c, "/kept", "", 0)
 	version := filepath.Join(dir, storage.VersionDir)
 	testutil.Must(t, os.Rename(version, filepath.Join(dir, "moved")))
-	resp, body := get("GET", "/commands/snapshot", "digest root:secret", nil) // the server may not have noticed it yet
+	resp, body := get("GET", "/commands/snapshot", r.token(t).Authorization(), nil) // the server may not have noticed it yet
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(body)) {
 		t.Fatalf("%d %v: %.200q", resp.StatusCode, resp.Header, body)
 	}
@@ -46,7 +46,7 @@ func TestAdminSnapshotWithoutFiles(t *testing.T) {
 		_, text := get("GET", "/commands/ruok", "", nil)
 		return bytes.Contains(text, []byte("not currently serving"))
 	})
-	if resp, again := get("GET", "/commands/snapshot", "digest root:secret", nil); resp.StatusCode != http.StatusOK || !bytes.Contains(again, []byte("/kept")) {
+	if resp, again := get("GET", "/commands/snapshot", r.token(t).Authorization(), nil); resp.StatusCode != http.StatusOK || !bytes.Contains(again, []byte("/kept")) {
 		t.Errorf("when it has stopped serving: %d %.200q", resp.StatusCode, again)
 	}
 	if _, err := os.Stat(version); err == nil {

@@ -167,7 +167,8 @@ func TestPageWrites(t *testing.T) {
 		{"delete a system znode", "delete", page.Delete{Path: "/zookeeper/quota"}, superUser, 409, "not possible"},
 		{"delete", "delete", page.Delete{Path: "/a", Version: 1}, superUser, 200, ""},
 		{"delete again", "delete", page.Delete{Path: "/a", Version: 1}, superUser, 404, "does not exist"},
-		{"another user", "change", page.Change{Path: "/mine", Data: []byte("z")}, "digest some:body", 403, "the ACL does not allow it"},
+		{"another user", "change", page.Change{Path: "/mine", Data: []byte("z")}, "ip", 403, "the ACL does not allow it"},
+		{"a made-up user", "create", page.Create{Path: "/b", Access: "anyone"}, "digest some:body", 403, "knows no user"},
 		{"nobody", "delete", page.Delete{Path: "/mine/too"}, "", 401, "sign in"},
 	} {
 		if status, text := p.post(test.path, test.auth, test.request); status != test.status || !strings.Contains(text, test.want) {

@@ -283,6 +283,7 @@ func (s *Server) run(ctx context.Context) error {
 	if s.httpPorts, err = s.openHTTP(ctx); err != nil {
 		return errors.Join(err, s.closePorts())
 	}
+	defer s.removeToken()
 	s.resume()
 	return s.serve(ctx)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -271,7 +272,7 @@ func (m *model) notes(t *table) []string {
 			out = append(out, "over the last "+humanize.Age(m.busy.Over)+"; /* means znodes below the path")
 		}
 		if m.busy != nil && m.busy.Hidden > 0 {
-			out = append(out, "hidden: "+humanize.Count(m.busy.Hidden, "write")+"; "+m.text(m.servers[0].Credentials.WhyHidden()))
+			out = append(out, "hidden: "+humanize.Count(m.busy.Hidden, "write")+"; "+m.text(clients.WhyHidden(lists.Map(m.servers, func(s server) clients.Server { return s.Server })...)))
 		}
 	}
 	return out

@@ -241,6 +241,9 @@ func (p *poller) askSession(m *model) {
 	if m.ensemble.Leader >= 0 {
 		knows = m.ensemble.Leader
 	}
+	if i := slices.IndexFunc(p.servers, func(s clients.Server) bool { return s.Host != nil }); i >= 0 && p.servers[knows].Host == nil {
+		knows = i // the server of this machine hides nothing from root
+	}
 	p.session.due = time.Time{}
 	p.ask(&p.session, 0, func(ctx context.Context) func(*model) {
 		a := sessionOf(ctx, id, p.servers[knows], p.servers[home])
@@ -272,7 +275,7 @@ func sessionOf(ctx context.Context, id fourletter.SessionID, knows, home clients
 		a.watchErr = missing[0].Err
 	}
 	if dump.Hidden > 0 || results[0].Totals.Hidden > 0 {
-		a.whyHidden = home.Credentials.WhyHidden()
+		a.whyHidden = clients.WhyHidden(knows, home)
 	}
 	a.watches = results[0].Totals.Watches
 	for _, r := range results[0].Rows {

@@ -39,7 +39,7 @@ func (p *Policy) Enforces() bool { return p.enforce != nil }
 // Suffices reports whether a client with these identities may send requests. Otherwise the
 // answer is [proto.ErrRequireSASL], whatever the required schemes are.
 func (p *Policy) Suffices(ids []proto.ID) bool {
-	return p.enforce == nil || slices.ContainsFunc(ids, func(id proto.ID) bool { return slices.Contains(p.enforce, id.Scheme) })
+	return p.enforce == nil || slices.ContainsFunc(ids, func(id proto.ID) bool { return slices.Contains(p.enforce, id.Scheme) || id == HostOperator() })
 }
 
 // Required returns the schemes of which a client needs one, for the log.

@@ -89,8 +89,8 @@ func balanceClients(t *testing.T, w *world) {
 	w.OK(t, "start", "-i", inv)
 	says(t, w.OK(t, "restart", "-i", inv, "--only", "h3", "--yes").Stdout, "zkctl clients balance -i "+inv)
 	says(t, w.OK(t, "clients", "balance", "-i", inv, "--dry-run").Stdout, "must move", "0 with ephemerals")
-	says(t, w.Exits(t, 1, "clients", "balance", "-i", inv, "--yes").Stderr, "nothing was changed", "--auth-file")
-	args := []string{"clients", "balance", "-i", inv, "--yes", "--pause", "10ms", "--auth-file", testutil.TempFile(t, "login", "digest:ops:secret\n")}
+	says(t, w.Exits(t, 1, "clients", "balance", "-i", inv).Stderr, "nothing was changed")
+	args := []string{"clients", "balance", "-i", inv, "--yes", "--pause", "10ms"}
 	says(t, w.Exits(t, 3, append(args, "--except", "10.77.0.0/24")...).Stdout, "and 0 can")
 
 	var got struct {
@@ -118,5 +118,5 @@ func balanceLocalSessions(t *testing.T, w *world) {
 		conn, _ := w.Connect(t, []*testbed.Host{h})
 		eventually(t, "a session", func() error { _, _, err := conn.Exists("/"); return err })
 	}
-	says(t, w.Exits(t, 3, "clients", "balance", "-i", inv, "--yes", "--auth-file", testutil.TempFile(t, "login", "digest:ops:secret\n")).Stdout, "and 0 can", "local sessions")
+	says(t, w.Exits(t, 3, "clients", "balance", "-i", inv, "--yes").Stdout, "and 0 can", "local sessions")
 }

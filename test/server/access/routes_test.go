@@ -20,7 +20,7 @@ type who int
 const (
 	everybody who = iota // also when logins are enforced
 	served               // whom the server serves as a client
-	signedIn             // those of them who send a login; the root has the default ACL
+	signedIn             // whose password the server has checked
 	appOwner             // who may use /app
 	superOnly
 )
@@ -64,9 +64,10 @@ func routes() map[string]route {
 		}
 	}
 	commands(route{who: everybody}, "conditions is_read_only leader monitor ruok server_stats zabstate")
+	commands(route{who: superOnly}, "connection_stat_reset observer_connection_stat_reset stat_reset")
 	commands(route{who: served, lists: true}, "dump top_writers watch_query watches watches_by_path")
-	commands(route{who: served}, `applications configuration connection_stat_reset connections dirs environment events get_trace_mask hash
-		initial_configuration last_snapshot logins observer_connection_stat_reset observers stat_reset stats system_properties
+	commands(route{who: served}, `applications configuration connections dirs environment events get_trace_mask hash
+		initial_configuration last_snapshot logins observers stats system_properties
 		voting_view watch_summary`)
 	return table
 }
@@ -74,7 +75,7 @@ func routes() map[string]route {
 // may reports whether a user may use a route.
 func (w *world) may(u user, r route) bool {
 	return map[who]bool{
-		everybody: true, served: w.serves(u), signedIn: w.serves(u) && u.name != "", appOwner: u.owns("app"), superOnly: u.super,
+		everybody: true, served: w.serves(u), signedIn: u.configured, appOwner: u.owns("app"), superOnly: u.super,
 	}[r.who]
 }
 

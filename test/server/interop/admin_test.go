@@ -24,13 +24,16 @@ import (
 // different addresses.
 const adminPort = 8080
 
+// superDigest is the setting for the login super:secret.
+const superDigest = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4="
+
 // startWithAdmin starts an ensemble of zkctl servers with AdminServers.
 func startWithAdmin(t *testing.T, o ensemble.Options) *ensemble.Ensemble {
 	t.Helper()
 	o.Idle, o.Config = true, ensemble.Steady(o.Config)
 	e := ensemble.Start(t, o)
 	for sid := 1; sid <= e.Len(); sid++ {
-		testutil.AppendFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), fmt.Sprintf("admin.serverAddress=%s\nadmin.serverPort=%d\n", hostOf(e.Addr(sid)), adminPort))
+		testutil.AppendFile(t, filepath.Join(e.Dir(sid), "zoo.cfg"), fmt.Sprintf("admin.serverAddress=%s\nadmin.serverPort=%d\n%s\n", hostOf(e.Addr(sid)), adminPort, superDigest))
 	}
 	e.RestartAll()
 	return e
@@ -41,10 +44,10 @@ func hostOf(addr string) string {
 	return host
 }
 
-// adminAsk sends a command to the AdminServer with all permissions on /.
+// adminAsk sends a command to the AdminServer as the super user.
 func adminAsk(t *testing.T, method, addr, command string, body io.Reader) (*http.Response, []byte) {
 	t.Helper()
-	return fetch.Do(t, method, fmt.Sprintf("http://%s:%d/commands/%s", hostOf(addr), adminPort, command), "digest root:secret", body)
+	return fetch.Do(t, method, fmt.Sprintf("http://%s:%d/commands/%s", hostOf(addr), adminPort, command), "digest super:secret", body)
 }
 
 // TestAdminRoles compares the answers of the AdminServers of a leader, a

@@ -56,7 +56,7 @@ func (d demo) web(t *testing.T, server string) string {
 	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test has killed it
 	line, err := bufio.NewReader(out).ReadString('\n')
 	testutil.Must(t, err)
-	return strings.TrimSuffix(line, "/\n")
+	return strings.TrimSpace(line)
 }
 
 // TestDemo opens the page of each server of the demo. They share an address, and their member list has no client ports.
@@ -88,7 +88,10 @@ func TestDemo(t *testing.T) {
 	p.shows("2 of 3 servers serve")
 	p.close()
 
-	p = b.open(t, d.web(t, "zk2"), "", 1440, false)
+	base, key, _ := strings.Cut(d.web(t, "zk2"), "/#")
+	p = b.open(t, base, "#"+key, 1440, false)
+	p.shows("Sign out operator")
+	p.wait("location.hash === ''")
 	p.shows("survives: no further failure")
 	p.shows("zk1 127.0.0.1:" + d.ports["client"][0])
 	p.shows("zk1: the server does not answer: its host refuses the connection")

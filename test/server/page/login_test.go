@@ -32,3 +32,22 @@ func TestEnforcedLogin(t *testing.T) {
 	p.click("Sign in")
 	p.shows("0 of 0")
 }
+
+// A made-up user is refused, and a guest may change what is open.
+func TestGuest(t *testing.T) {
+	b := startBrowser(t)
+	e := ensemble.Start(t, ensemble.Options{
+		Direct: true, Config: map[string]string{"admin.enableServer": "true"},
+		Launch: func(sid int) ensemble.Launcher { return withAdminAddress(t, sid) },
+	})
+	p := b.open(t, address(e, 1), "#znodes/", 1280, false, "Failed to load resource")
+	p.shows("Sign in")
+	p.click("Sign in")
+	p.fillIn("user", "made-up")
+	p.click("Sign in")
+	p.shows("the server knows no user with this name and password")
+	value[string](p, "document.querySelector('[name=user]').value = ''")
+	p.click("Sign in")
+	p.shows("Sign out guest")
+	p.shows("Create…")
+}

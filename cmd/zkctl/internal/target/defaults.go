@@ -29,6 +29,7 @@ type Selection struct {
 
 	noCommands error         // see Flags
 	logins     *route.Logins // see Flags.Reach; may be nil
+	roots      *route.Logins // see Flags.ReachHosts; may be nil
 }
 
 // Selected returns the servers to ask. Without flags these are those of hosts.yaml in the current directory, or else

@@ -56,7 +56,8 @@ func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, 
 	}
 	host := f.Hosts
 	if host == nil {
-		s.logins = cmdutil.Invoked(ctx).LoginsFor(s.Flag, func() *route.Logins { return f.newLogins(ctx, env, s.Targets, only != "") })
+		needsRoot := slices.ContainsFunc(s.Targets, func(t Target) bool { return t.Lacks != nil }) // for the server's own certificate
+		s.logins = cmdutil.Invoked(ctx).LoginsFor(s.Flag, func() *route.Logins { return f.newLogins(ctx, env, s.Targets, only != "", needsRoot) })
 		host = s.logins.Host
 	}
 	memory := new(route.Memory)
@@ -70,15 +71,31 @@ func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, 
 	return s, nil
 }
 
-// newLogins prepares the logins to the hosts. They last until the command ends.
-func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets []Target, certain bool) *route.Logins {
-	run := cmdutil.Invoked(ctx)
-	var prompter transport.Prompter
-	if run.Terminal = cmp.Or(run.Terminal, ui.TerminalPrompter(env)); run.Terminal != nil {
-		prompter = transport.Remember(politePrompter{run.Terminal}, run.OnePassword)
+// ReachHosts is [Flags.Reach] for a command that may also need [Selection.Machine] or [Selection.Host].
+func (f *Flags) ReachHosts(ctx context.Context, env cmdutil.Environment) (Selection, error) {
+	s, err := f.Reach(ctx, env)
+	if err == nil && s.Targets[0].Server != nil && f.noCommands == nil {
+		s.roots = f.newLogins(ctx, env, s.Targets, true, true)
 	}
-	connector := install.Connector{Dialer: SSHDialer(env, prompter, run.AcceptNew, nil), Prompter: prompter}
-	needsRoot := slices.ContainsFunc(targets, func(t Target) bool { return t.Lacks != nil }) // for the server's own certificate
+	return s, err
+}
+
+// StopAsking keeps the logins of [Selection.Machine] from asking the user, because the command needs the terminal.
+func (s Selection) StopAsking() { s.roots.StopAsking() }
+
+func thisMachine() transport.Host { return transport.Local("this host", nil) }
+
+// newLogins prepares the logins to the hosts. They last until the command ends.
+func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets []Target, certain, needsRoot bool) *route.Logins {
+	run := cmdutil.Invoked(ctx)
+	if f.connector == nil {
+		var prompter transport.Prompter
+		if run.Terminal = cmp.Or(run.Terminal, ui.TerminalPrompter(env)); run.Terminal != nil {
+			prompter = transport.Remember(politePrompter{run.Terminal}, run.OnePassword)
+		}
+		f.connector = &install.Connector{Dialer: SSHDialer(env, prompter, run.AcceptNew, nil), Prompter: prompter}
+		run.Closers = append(run.Closers, func() { _ = f.connector.Dialer.Close() })
+	}
 	l := &route.Logins{Certain: certain || needsRoot}
 	for _, t := range targets {
 		l.Addresses = append(l.Addresses, t.Address)
@@ -93,9 +110,9 @@ func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets 
 			ctx, cancel = context.WithTimeout(context.WithValue(ctx, unasked{}, true), f.Timeout)
 			defer cancel()
 		}
-		return connector.Connect(ctx, v, v.Name)
+		return f.connector.Connect(ctx, v, v.Name)
 	}
-	run.Closers = append(run.Closers, l.Close, func() { _ = connector.Dialer.Close() })
+	run.Closers = slices.Insert(run.Closers, 0, l.Close) // before the dialer
 	return l
 }
 

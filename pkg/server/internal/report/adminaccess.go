@@ -1,15 +1,19 @@
 package report
 
 import (
+	"crypto/subtle"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/secret"
+	"github.com/zkctl/zkctl/internal/wire/hosttoken"
 	"github.com/zkctl/zkctl/pkg/server/admin"
 	"github.com/zkctl/zkctl/pkg/server/admin/page"
+	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/pkg/server/tree"
 )
 
 // This file decides who may use which command of the AdminServer. viewer.go decides which paths the answers name.
@@ -26,6 +30,12 @@ func (a *adminServer) identities(r *http.Request) ([]proto.ID, error) {
 	c, sent := admin.CredentialsOf(r)
 	if !sent {
 		return nil, nil
+	}
+	if c.Scheme == hosttoken.Scheme {
+		if subtle.ConstantTimeCompare([]byte(c.Data), []byte(a.w.s.token)) != 1 || !fromOwnHost(r) {
+			return nil, fmt.Errorf("%w: a token is valid only on its server's host, and until the server starts again", admin.ErrNotAuthenticated)
+		}
+		return []proto.ID{auth.HostOperator()}, nil
 	}
 	ids, err := a.w.s.Auth.SignIn(c.Scheme, []byte(c.Data), a.peer(r))
 	if err != nil {
@@ -74,27 +84,55 @@ func (a *adminServer) authorize(r *http.Request, _ admin.Credentials) error {
 	if err != nil {
 		return err
 	}
-	return a.w.s.viewer(ids).mayEverything()
+	return a.w.s.viewer(ids).mayAct()
 }
 
-// mayEverything returns nil if the viewer has all permissions on all znodes. Its error wraps admin.ErrNotAuthorized.
-func (v *viewer) mayEverything() error {
-	if allowed(v.mayAll) != proto.PermAll {
-		return notEverything{}
+// mayAct returns nil if the viewer may act on the server. It must have proven who it is, and have all permissions on all
+// znodes. Its error is a [denial].
+func (v *viewer) mayAct() error {
+	switch {
+	case allowed(v.mayAll) != proto.PermAll:
+		return denial("this user does not have all permissions on all znodes")
+	case !auth.Verified(v.ids) && !v.ownsRoot():
+		return denial("the server cannot check this login, and the ACL of / does not name it with all permissions")
 	}
 	return nil
 }
 
-// notEverything is the error for a user whom some ACL restricts.
-type notEverything struct{}
+// ownsRoot reports whether the ACL of the root names the viewer with all permissions. Another ACL would not do, since
+// whoever may create a znode can write any name into one.
+func (v *viewer) ownsRoot() (owns bool) {
+	v.s.Pipeline.View(func(t *tree.Tree) {
+		root, ok := t.Get("/")
+		owns = ok && v.s.Auth.Granted(root.ACL(), v.ids)&proto.PermAll == proto.PermAll
+	})
+	return owns
+}
 
-func (notEverything) Error() string { return "this user does not have all permissions on all znodes" }
-func (notEverything) Unwrap() error { return admin.ErrNotAuthorized }
+// isNamed reports whether some ACL names the viewer.
+func (v *viewer) isNamed() (named bool) {
+	v.s.Pipeline.View(func(t *tree.Tree) {
+		for acl := range t.ACLs() {
+			if named = v.s.Auth.Granted(acl, v.ids) != 0; named {
+				return
+			}
+		}
+	})
+	return named
+}
+
+// A denial says why a user may not act on the server. It wraps admin.ErrNotAuthorized.
+type denial string
+
+func (d denial) Error() string { return string(d) }
+func (denial) Unwrap() error   { return admin.ErrNotAuthorized }
+
+// actRemedy is the remedy for a [denial].
+const actRemedy = "check the password, or use a super user: others need all permissions on all znodes, and their name in the ACL of /; " +
+	"zkctl needs no login with an inventory (-i), or with sudo on the server's host"
 
 // Remedy returns an instruction, without a full stop.
-func (notEverything) Remedy() string {
-	return "check the password, or use a super user (superUser or DigestAuthenticationProvider.superDigest in zoo.cfg): others need all permissions on all znodes"
-}
+func (denial) Remedy() string { return actRemedy }
 
 // MetricsHandler returns the handler of /metrics.
 func (s *Reporter) MetricsHandler() http.Handler {

@@ -55,7 +55,7 @@ func (a *adminServer) snapshot(r admin.Request) admin.Response {
 		s.Log.Error("cannot write the requested snapshot", "err", err)
 		return admin.Response{Status: http.StatusInternalServerError, Error: err.Error()}
 	}
-	if err := a.viewer(r.HTTP).mayEverything(); err != nil { // a znode may have been protected meanwhile
+	if err := a.viewer(r.HTTP).mayAct(); err != nil { // a znode may have been protected meanwhile
 		return admin.Response{Status: http.StatusForbidden, Error: admin.ErrNotAuthorized.Error()}
 	}
 	out := admin.Response{Header: snapshotHeader(info.Zxid, info.Size)}

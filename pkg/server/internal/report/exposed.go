@@ -24,8 +24,12 @@ func (s *Reporter) wordViewer(more io.Reader) *viewer {
 
 // limits reports whether the sender of a request gets only what the release offers. No header counts, since anybody can send it.
 func (s *Reporter) limits(r *http.Request) bool {
+	return s.exposed.Known() && !fromOwnHost(r)
+}
+
+func fromOwnHost(r *http.Request) bool {
 	local, _ := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	return s.exposed.Known() && !exposure.OwnHost(r.RemoteAddr, local)
+	return exposure.OwnHost(r.RemoteAddr, local)
 }
 
 // lacks reports whether the viewer is limited to a release without this word.

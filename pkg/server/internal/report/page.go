@@ -79,8 +79,9 @@ func (p *pageSource) Admit(r *http.Request) error {
 	return e
 }
 
-// User implements [page.Source]. It accepts the users of the JAAS file. Others need all permissions on the root znode: a
-// wrong password of the scheme digest is otherwise not noticed, as it only makes a different user.
+// User implements [page.Source]. It accepts the users of the JAAS file and the server's token. Others need all permissions
+// on the root znode. In the scheme digest, a wrong password only makes a different user, so an ACL must also name that user.
+// A guest uses the scheme ip, and gets what a client gets without a login.
 func (p *pageSource) User(r *http.Request) (page.User, error) {
 	u := &pageUser{pageSource: p, request: r}
 	sent, signed := admin.CredentialsOf(r)
@@ -90,6 +91,11 @@ func (p *pageSource) User(r *http.Request) (page.User, error) {
 	var err error
 	if u.ids, err = p.admin.identities(r); err == nil && !isConfigured(u.ids) {
 		err = p.s.Pipeline.CheckRootAccess(sent.Scheme, []byte(sent.Data), p.admin.peer(r))
+	}
+	if err == nil && sent.Scheme == "digest" && !isConfigured(u.ids) && !p.s.viewer(u.ids).isNamed() {
+		p.s.Log.Warn("sign-in to the page refused", "from", r.RemoteAddr, "err", "no ACL names this user")
+		return nil, &page.Error{Status: http.StatusForbidden, Text: "the server knows no user with this name and password",
+			Do: "check both, or leave them empty to be a guest; the address that zkctl web prints signs you in as the operator"}
 	}
 	if err == nil {
 		return u, nil
@@ -108,8 +114,8 @@ func (u *pageUser) CloseSession(session string) error {
 	if err != nil {
 		return &page.Error{Status: http.StatusBadRequest, Text: fmt.Sprintf("%q is not a session, such as 0x100000fe64a0001", session)}
 	}
-	if err := u.s.viewer(u.ids).mayEverything(); err != nil {
-		return &page.Error{Status: http.StatusForbidden, Text: err.Error(), Do: notEverything{}.Remedy()}
+	if err := u.s.viewer(u.ids).mayAct(); err != nil {
+		return &page.Error{Status: http.StatusForbidden, Text: err.Error(), Do: actRemedy}
 	}
 	if err = u.s.Pipeline.CloseSession(id); err == nil {
 		u.s.Log.Warn("session closed on the page", "session", session, "by", u.request.RemoteAddr)

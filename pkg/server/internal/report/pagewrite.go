@@ -111,6 +111,8 @@ func refusedWrite(what, path string, code proto.Code) error {
 		e.Text = "the parent of " + path + " is ephemeral, and cannot have children"
 	case proto.ErrBadArguments:
 		e.Text, e.Do = fmt.Sprintf("%s %s: this is not possible with this path", what, path), "use a path like /app/name, without a slash at the end"
+	case proto.ErrInvalidACL:
+		e.Text, e.Do = fmt.Sprintf("%s %s: this ACL is not possible; a guest and the operator have no name for one", what, path), "choose another access, or sign in as a user"
 	case proto.ErrQuotaExceeded:
 		e.Text = fmt.Sprintf("%s %s: the quota would be exceeded", what, path)
 	}

@@ -3,6 +3,7 @@
 package report
 
 import (
+	"crypto/rand"
 	"log/slog"
 	"time"
 
@@ -53,16 +54,20 @@ type Reporter struct {
 	Parts
 	words   words
 	exposed apache.Version // of exposeLike
+	token   string
 }
 
 // New returns a Reporter for the parts.
 func New(p Parts) *Reporter {
-	s := &Reporter{Parts: p}
+	s := &Reporter{Parts: p, token: rand.Text()}
 	s.words.s = s
 	s.exposed, _ = apache.ParseVersion(p.Config.ExposeLike) // none without the key
 	s.words.traceMask.Store(defaultTraceMask)
 	return s
 }
+
+// Token returns the secret with which a request from this host to the AdminServer acts as the super user.
+func (s *Reporter) Token() string { return s.token }
 
 // WithWords returns the configuration of a client port with the functions that answer four-letter words.
 func (s *Reporter) WithWords(c front.Config) front.Config {

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/clients"
@@ -23,34 +22,26 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
 
-// readAdmin returns the settings of a server's AdminServer, from the zoo.cfg on its host. The address is one at which it
-// answers there.
-func readAdmin(ctx context.Context, host transport.Host, file string) (config.Admin, error) {
-	text, err := host.ReadFile(ctx, file)
-	if err != nil {
-		return config.Admin{}, err
-	}
-	cfg, _, err := config.Parse(file, bytes.NewReader(text))
-	if cfg == nil { // other faults do not matter here
-		return config.Admin{}, err
-	}
+// adminIn returns the settings of a server's AdminServer. The address is one at which it answers on its host.
+func adminIn(cfg *config.Config) config.Admin {
 	a := cfg.Admin
 	if a.Address == "" || net.ParseIP(a.Address).IsUnspecified() {
 		a.Address = "127.0.0.1"
 	}
-	return a, nil
+	return a
 }
 
 // errNoAdmin means that a server has no AdminServer.
 var errNoAdmin = errors.New("its AdminServer is turned off")
 
-// findAdmin is readAdmin for an AdminServer that is about to be asked. It returns an error if the server does not listen on
+// findAdmin is adminIn for a server without a token. It returns an error if the server does not listen on
 // the port itself: several servers on a host have the same default port, and only one of them gets it.
 func findAdmin(ctx context.Context, host transport.Host, v inventory.Server) (config.Admin, error) {
-	a, err := readAdmin(ctx, host, install.ConfigOf(v))
+	cfg, err := target.ReadConfig(ctx, host, install.ConfigOf(v))
 	if err != nil {
-		return a, err
+		return config.Admin{}, err
 	}
+	a := adminIn(cfg)
 	if !a.Enabled {
 		return a, errNoAdmin
 	}
@@ -95,20 +86,13 @@ func (o *usageOptions) askOnHosts(ctx context.Context, word string, missing []cl
 			Op: "ask the AdminServer for " + word + ", which is not in the whitelist of", On: t.Name, Err: err, Do: t.Allow(word),
 		}})
 	}
-	found, errs, closeAll, err := o.adminsOnHosts(ctx, hiding)
-	if err != nil {
-		for _, t := range hiding {
-			fail(t, err)
-		}
-		return left
-	}
-	defer closeAll()
+	found, errs := o.adminsOf(ctx, hiding)
 	var reached []clients.Server
 	for i, err := range errs {
 		if err != nil {
 			fail(hiding[i], err)
 		} else {
-			reached = append(reached, found[i])
+			reached = append(reached, found[i].Server)
 		}
 	}
 	for _, m := range ask(reached) {
@@ -117,27 +101,61 @@ func (o *usageOptions) askOnHosts(ctx context.Context, word string, missing []cl
 	return left
 }
 
-// adminsOnHosts logs in to the hosts of targets from an inventory. It returns each server with the way to its AdminServer, or an error.
-func (o *usageOptions) adminsOnHosts(ctx context.Context, targets []target.Target) (found []clients.Server, errs []error, closeAll func(), err error) {
-	login := readerOptions{Options: hostrun.Options{Env: o.env, AcceptNew: o.acceptNew, OnePassword: o.onePassword, Output: o.output}}
-	r, err := login.connect(ctx, lists.Map(targets, func(t target.Target) inventory.Server { return *t.Server }))
-	if err != nil {
-		return nil, nil, nil, err
+// An adminWay is a server with the way to its AdminServer.
+type adminWay struct {
+	clients.Server
+	noToken error // why it has none; nil if none was looked for
+}
+
+// authorization returns the proof for a command that acts on the server.
+func (a adminWay) authorization() (string, error) {
+	header, err := a.Authorization()
+	if errors.Is(err, clients.ErrNoLogin) && a.noToken != nil {
+		return "", &problem.Problem{Op: "read the token of", On: a.Name, Err: a.noToken, Do: "name a super user with --auth-file"}
 	}
-	found = make([]clients.Server, len(targets))
-	errs = r.each(func(i int, host transport.Host, v inventory.Server) error {
-		a, err := findAdmin(ctx, host, v)
-		if err != nil {
-			return err
+	return header, err
+}
+
+// adminsOf is [usageOptions.adminOf] for several servers.
+func (o *usageOptions) adminsOf(ctx context.Context, targets []target.Target) ([]adminWay, []error) {
+	errs := make([]error, len(targets))
+	return parallel.Map(targets, func(i int, t target.Target) (a adminWay) {
+		a, errs[i] = o.adminOf(ctx, t.Name)
+		return a
+	}), errs
+}
+
+// adminOf returns the way to the AdminServer of one of the servers that are asked. That is --admin-port if there is a login for
+// it, or else the server's host with its token. Without a token, the login remains.
+func (o *usageOptions) adminOf(ctx context.Context, name string) (adminWay, error) {
+	i := slices.IndexFunc(o.asked, func(t target.Target) bool { return t.Name == name })
+	t, a, onHost := o.asked[i], adminWay{Server: o.reached[i]}, o.chosen.Host(i)
+	if o.admin != 0 {
+		if _, err := a.Authorization(); err == nil || onHost == nil {
+			return a, nil
 		}
-		scheme := "http://"
-		if a.ForceHTTPS {
-			scheme = "https://"
-		}
-		found[i] = targets[i].Asked(o.targets.Timeout, 0)
-		found[i].Admin = scheme + net.JoinHostPort(a.Address, strconv.Itoa(a.Port)) + a.CommandURL
-		found[i].Via, found[i].Credentials = route.From{Host: host}, o.credentials
-		return nil
-	})
-	return found, errs, func() { r.Close() }, nil
+	}
+	if onHost == nil {
+		return a, &problem.Problem{Err: errors.New("it is on another host"), Do: "name an inventory with -i hosts.yaml, or run the command with sudo on that host"}
+	}
+	operator, err := a.AsOperator(ctx, onHost)
+	switch a.noToken = err; {
+	case err == nil:
+		return adminWay{Server: operator}, nil
+	case o.admin != 0:
+		return a, nil
+	case t.Server == nil:
+		return a, &problem.Problem{Op: "read its token", Err: err, Do: "name a super user with --auth-file, and the AdminServer with --admin-port"}
+	}
+	host, err := o.chosen.Machine(ctx, t)
+	if err != nil {
+		return a, err
+	}
+	found, err := findAdmin(ctx, host, *t.Server)
+	scheme := "http://"
+	if found.ForceHTTPS {
+		scheme = "https://"
+	}
+	a.Admin, a.Via = scheme+net.JoinHostPort(found.Address, strconv.Itoa(found.Port))+found.CommandURL, route.From{Host: host}
+	return a, err
 }

@@ -82,7 +82,7 @@ func (o *clientsOptions) checkBalance(c *cli.Context, balances bool) error {
 type balancer struct {
 	*clientsOptions
 	servers []clients.Server
-	admins  map[string]clients.Server // those whose connections can be closed
+	admins  map[string]adminWay // those whose connections can be closed
 	may     func(address string) bool
 }
 
@@ -116,7 +116,7 @@ func (b *balancer) Clients(ctx context.Context, details bool) ([]balance.Client,
 // Close implements [balance.Ensemble].
 func (b *balancer) Close(ctx context.Context, c balance.Client) (bool, error) {
 	server := b.admins[c.Server]
-	authorization, err := server.Authorization()
+	authorization, err := server.authorization()
 	if err == nil {
 		err = server.CloseConnection(ctx, fourletter.SessionID(c.Session), authorization)
 	}
@@ -146,19 +146,12 @@ func (o *clientsOptions) mayClose() (func(string) bool, error) {
 }
 
 // findAdmins finds the way to each server's AdminServer. It returns the reasons for those that it cannot ask.
-func (b *balancer) findAdmins(ctx context.Context) (faults []error, closeAll func(), err error) {
-	found, errs := b.servers, make([]error, len(b.servers))
-	closeAll = func() {}
-	switch {
-	case b.admin != 0:
-	case b.asked[0].Server == nil:
-		return nil, nil, cmdutil.Usagef("clients balance needs an inventory (-i), or --admin-port for AdminServers that answer here")
-	default:
-		if found, errs, closeAll, err = b.adminsOnHosts(ctx, b.asked); err != nil {
-			return nil, nil, err
-		}
+func (b *balancer) findAdmins(ctx context.Context) (faults []error, err error) {
+	if b.admin == 0 && b.asked[0].Server == nil && b.chosen.Here == nil {
+		return nil, cmdutil.Usagef("clients balance needs an inventory (-i), or --admin-port for AdminServers that answer here")
 	}
-	b.admins = make(map[string]clients.Server)
+	found, errs := b.adminsOf(ctx, b.asked)
+	b.admins = make(map[string]adminWay)
 	for i, t := range b.asked {
 		if errs[i] == nil {
 			errs[i] = found[i].CheckCloseConnection(ctx)
@@ -169,7 +162,7 @@ func (b *balancer) findAdmins(ctx context.Context) (faults []error, closeAll fun
 			faults = append(faults, &problem.Problem{Op: "close connections on", On: t.Name, Err: errs[i]})
 		}
 	}
-	return faults, closeAll, nil
+	return faults, nil
 }
 
 // runBalance runs zkctl clients balance.
@@ -181,11 +174,10 @@ func (o *clientsOptions) runBalance(ctx context.Context) (err error) {
 	if b.servers, err = o.servers(ctx); err != nil {
 		return err
 	}
-	faults, closeAll, err := b.findAdmins(ctx)
+	faults, err := b.findAdmins(ctx)
 	if err != nil {
 		return err
 	}
-	defer closeAll()
 	list, err := b.Clients(ctx, true)
 	if err != nil {
 		return err
@@ -255,7 +247,7 @@ func (o *clientsOptions) writeBalancePlan(w io.Writer, names []string, counts ba
 // carryOut asks, and closes the connections.
 func (b *balancer) carryOut(ctx context.Context, show io.Writer, names []string, report *BalanceReport) error {
 	for _, server := range b.admins {
-		if _, err := server.Authorization(); err != nil {
+		if _, err := server.authorization(); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
 	}

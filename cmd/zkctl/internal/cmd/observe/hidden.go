@@ -30,5 +30,5 @@ func (o *usageOptions) noteHidden(n int64, one, many string) {
 	if n == 0 {
 		return
 	}
-	fmt.Fprintf(o.env.Stderr, "zkctl: hidden: %d %s; %s\n", n, humanize.Plural(n, one, many), ui.PlainText(o.credentials.WhyHidden()))
+	fmt.Fprintf(o.env.Stderr, "zkctl: hidden: %d %s; %s\n", n, humanize.Plural(n, one, many), ui.PlainText(clients.WhyHidden(o.reached...)))
 }

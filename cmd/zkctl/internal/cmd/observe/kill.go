@@ -35,26 +35,19 @@ func (o *sessionsOptions) checkKill() error {
 	switch {
 	case o.kill.whom == "":
 		return nil
-	case o.admin == 0:
-		return errKillFlags()
 	case o.from != "" || o.id != "" || o.path != "" || o.top != 0:
 		return cmdutil.Usagef("--kill names the sessions: leave out --from, --session, --path and --top")
 	case o.output != ui.OutputTable:
 		return cmdutil.Usagef("--kill has no -o %s", o.output)
 	}
-	_, targets, err := o.targets.Targets(o.env) // --kill has no default servers
-	if err != nil {
+	if _, err := o.kill.match(); err != nil || o.targets.MeansThisHost(o.env) {
 		return err
 	}
-	if !o.auth.MayLogIn(o.env, target.Selection{Targets: targets}) {
-		return errKillFlags()
+	_, targets, err := o.targets.Targets(o.env) // ./hosts.yaml is no default for --kill
+	if err == nil && targets[0].Server == nil && (o.admin == 0 || !o.auth.MayLogIn(o.env, target.Selection{Targets: targets})) {
+		return cmdutil.Usagef("with --servers, --kill needs --admin-port and --auth-file; it needs neither with an inventory (-i hosts.yaml), or with sudo on the leader's host")
 	}
-	_, err = o.kill.match()
 	return err
-}
-
-func errKillFlags() error {
-	return cmdutil.Usagef("--kill needs --admin-port and --auth-file (an inventory with a login replaces only --auth-file); run it on the host of the leader if its AdminServer answers only there")
 }
 
 // match returns the function that tests sessions for --kill.
@@ -88,11 +81,11 @@ func (o *sessionsOptions) close(ctx context.Context, servers []clients.Server, l
 	if err != nil {
 		return err
 	}
-	leader, err := findLeader(ctx, servers)
+	leader, err := o.leaderAdmin(ctx, servers)
 	if err != nil {
 		return err
 	}
-	authorization, err := leader.Authorization()
+	authorization, err := leader.authorization()
 	if err != nil {
 		return err
 	}
@@ -114,6 +107,23 @@ func (o *sessionsOptions) close(ctx context.Context, servers []clients.Server, l
 		fmt.Fprintf(o.env.Stdout, "closed %s\n", s.ID)
 	}
 	return errors.Join(errs...)
+}
+
+// leaderAdmin returns the way to the AdminServer of the leader, which closes the sessions of all servers.
+func (o *sessionsOptions) leaderAdmin(ctx context.Context, servers []clients.Server) (adminWay, error) {
+	leader, err := findLeader(ctx, servers)
+	if err != nil {
+		return adminWay{}, err
+	}
+	const op = "close sessions on the leader"
+	if slices.ContainsFunc(o.asked, func(t target.Target) bool { return t.Name == leader.Name && t.Server != nil && t.Server.IsApache() }) {
+		return adminWay{}, &problem.Problem{Op: op, On: leader.Name, Err: errors.New("it is Apache ZooKeeper, which cannot do that"), Do: "stop the client, and let its session expire"}
+	}
+	a, err := o.adminOf(ctx, leader.Name)
+	if err != nil {
+		return a, &problem.Problem{Op: op, On: leader.Name, Err: err}
+	}
+	return a, nil
 }
 
 // findLeader returns the server that leads, or that stands alone.

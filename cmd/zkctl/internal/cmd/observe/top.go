@@ -15,7 +15,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
-	"github.com/zkctl/zkctl/pkg/clients"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/doctor/gather"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -83,19 +82,16 @@ func (o *topOptions) check() error {
 
 func (o *topOptions) run(ctx context.Context) error {
 	var err error
-	if o.chosen, err = o.targets.Reach(ctx, o.env); err != nil {
+	if o.chosen, err = o.targets.ReachHosts(ctx, o.env); err != nil {
 		return err
 	}
 	o.chosen.Settle(ctx)
-	servers := make([]clients.Server, len(o.chosen.Targets))
+	o.chosen.StopAsking()
 	credentials := credentialsFor(ctx, o.env, &o.auth, o.chosen)
 	if credentials != nil && !o.batch {
 		_, _ = credentials.Load() // now, while a command for the secret can use the terminal; the view shows an error
 	}
-	for i, t := range o.chosen.Targets {
-		servers[i] = t.Asked(o.targets.Timeout, o.admin)
-		servers[i].Credentials = credentials
-	}
+	servers := o.chosen.Asked(o.targets.Timeout, o.admin, credentials)
 	to := ui.ScreenOf(o.env)
 	options := top.Options{
 		Ensemble: o.chosen.Ensemble, Servers: servers, Judge: o.judge, Doctor: strings.TrimSpace("zkctl doctor " + o.chosen.Flag),

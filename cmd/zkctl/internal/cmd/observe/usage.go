@@ -33,13 +33,11 @@ type usageOptions struct {
 	sort    string
 	top     int
 
-	acceptNew   bool // these are for logins to the hosts
-	onePassword bool
-
 	auth target.AuthFlags
 
-	asked       []target.Target
-	credentials *clients.Credentials // nil for none
+	chosen  target.Selection
+	asked   []target.Target
+	reached []clients.Server // in the order of asked
 }
 
 // sortsHelp lists the values of --sort for the help.
@@ -70,21 +68,16 @@ func (o *usageOptions) flags(sorts []string) []cli.Flag {
 
 // servers returns the servers to ask.
 func (o *usageOptions) servers(ctx context.Context) ([]clients.Server, error) {
-	chosen, err := o.targets.Reach(ctx, o.env)
+	chosen, err := o.targets.ReachHosts(ctx, o.env)
 	if err != nil {
 		return nil, err
 	}
 	if o.admin != 0 {
 		chosen.Settle(ctx)
 	}
-	o.asked = chosen.Targets
-	o.credentials = credentialsFor(ctx, o.env, &o.auth, chosen)
-	out := make([]clients.Server, len(o.asked))
-	for i, t := range o.asked {
-		out[i] = t.Asked(o.targets.Timeout, o.admin)
-		out[i].Credentials = o.credentials
-	}
-	return out, nil
+	o.chosen, o.asked = chosen, chosen.Targets
+	o.reached = chosen.Asked(o.targets.Timeout, o.admin, credentialsFor(ctx, o.env, &o.auth, chosen))
+	return o.reached, nil
 }
 
 // wholeEnsemble reports whether the servers are all that can have clients. Only then is a session without one disconnected.

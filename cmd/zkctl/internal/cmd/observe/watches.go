@@ -51,8 +51,8 @@ func WatchesCommand(env cmdutil.Environment) *cli.Command {
 		Name: "watches", Usage: "show who watches which znodes", ArgsUsage: "[PATH]",
 		Description: sortsHelp(sorts),
 		Flags: append(o.flags(sorts),
-			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones", Destination: &o.acceptNew},
-			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts", Destination: &o.onePassword}),
+			&cli.BoolFlag{Name: "accept-new-host-keys", Usage: "record unknown SSH host keys; refuse changed ones"},
+			&cli.BoolFlag{Name: "same-password", Usage: "use a password typed once for all hosts"}),
 		Action: func(c *cli.Context) error {
 			if c.NArg() > 1 {
 				return cmdutil.Usagef("watches takes one path; %q is too many", c.Args().Get(1))

@@ -13,13 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
@@ -82,7 +82,7 @@ func (o *webOptions) run(c *cli.Context) error {
 		return errors.Join(errs...)
 	}
 	if own {
-		_, err := fmt.Fprintln(o.Env.Stdout, pages[0].url(pages[0].address))
+		_, err := fmt.Fprintln(o.Env.Stdout, pages[0].url())
 		return err
 	}
 	for _, err := range errs {
@@ -95,9 +95,10 @@ func (o *webOptions) run(c *cli.Context) error {
 		return err
 	}
 	defer ln.Close()
-	fmt.Fprintln(o.Env.Stdout, pages[0].url(ln.Addr().String()))
+	forward := newWebForward(pages, o.Env.Stderr)
+	fmt.Fprintln(o.Env.Stdout, forward.address(c.Context, ln.Addr()))
 	fmt.Fprintf(o.Env.Stderr, "zkctl: this is the page of %s; Ctrl-C ends the connection\n", pages[0].title())
-	return (&webForward{pages: pages, stderr: o.Env.Stderr}).serve(c.Context, ln)
+	return forward.serve(c.Context, ln)
 }
 
 // listen opens the port on this machine.
@@ -117,16 +118,17 @@ func (o *webOptions) listen(ctx context.Context) (net.Listener, error) {
 type webPage struct {
 	server  inventory.Server
 	host    transport.Host
+	dataDir string
 	address string // host:port, seen from its host
 	tls     bool
 	leads   bool
 }
 
-func (p webPage) url(address string) string {
+func (p webPage) url() string {
 	if p.tls {
-		return "https://" + address + "/"
+		return "https://" + p.address + "/"
 	}
-	return "http://" + address + "/"
+	return "http://" + p.address + "/"
 }
 
 func (p webPage) title() string {
@@ -164,14 +166,15 @@ func findPage(ctx context.Context, host transport.Host, v inventory.Server, file
 	fail := func(err error, do string) (webPage, error) {
 		return webPage{}, &problem.Problem{Op: "open the page of", On: v.Name, Err: err, Do: do}
 	}
-	a, err := readAdmin(ctx, host, file)
+	cfg, err := target.ReadConfig(ctx, host, file)
 	if err != nil {
 		return fail(err, "")
 	}
+	a := adminIn(cfg)
 	if !a.Enabled {
 		return fail(errNoAdmin, "remove admin.enableServer=false from "+file+", and restart it")
 	}
-	p := webPage{server: v, host: host, address: net.JoinHostPort(a.Address, strconv.Itoa(a.Port)), tls: a.ForceHTTPS}
+	p := webPage{server: v, host: host, dataDir: cfg.DataDir, address: net.JoinHostPort(a.Address, strconv.Itoa(a.Port)), tls: a.ForceHTTPS}
 	var answer struct {
 		Here    string
 		Leader  string
@@ -218,7 +221,7 @@ func (p webPage) get(ctx context.Context, path string, out any) (status int, err
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
 		},
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url(p.address)+path[1:], nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.url()+path[1:], nil)
 	if err != nil {
 		return 0, err
 	}
@@ -234,82 +237,4 @@ func (p webPage) get(ctx context.Context, path string, out any) (status int, err
 		return http.StatusNotFound, nil // another program, or Apache's list of commands
 	}
 	return resp.StatusCode, nil
-}
-
-// A webForward forwards connections to the first page that can be reached.
-type webForward struct {
-	stderr io.Writer
-
-	mu    sync.Mutex
-	pages []webPage // the first one is in use
-}
-
-// serve accepts connections until ctx ends.
-func (f *webForward) serve(ctx context.Context, ln net.Listener) error {
-	stop := context.AfterFunc(ctx, func() { ln.Close() })
-	defer stop()
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	for {
-		conn, err := ln.Accept()
-		switch {
-		case ctx.Err() != nil:
-			return nil
-		case err != nil:
-			return fmt.Errorf("accept a connection of the browser: %w", err)
-		}
-		wg.Go(func() { f.forward(ctx, conn) })
-	}
-}
-
-// forward copies a connection in both directions until one side closes it.
-func (f *webForward) forward(ctx context.Context, browser net.Conn) {
-	defer browser.Close()
-	server := f.connect(ctx)
-	if server == nil {
-		return // the page says that the connection is lost
-	}
-	defer server.Close()
-	stop := context.AfterFunc(ctx, func() { browser.Close(); server.Close() })
-	defer stop()
-	done := make(chan struct{}, 2)
-	for _, way := range [][2]net.Conn{{server, browser}, {browser, server}} {
-		go func() {
-			_, _ = io.Copy(way[0], way[1]) // either side may end it
-			done <- struct{}{}
-		}()
-	}
-	<-done
-}
-
-// connect connects to the page in use. If that fails, it changes to another one. It returns nil if none can be reached.
-func (f *webForward) connect(ctx context.Context) net.Conn {
-	f.mu.Lock()
-	pages := slices.Clone(f.pages)
-	f.mu.Unlock()
-	for i, p := range pages {
-		soon, cancel := context.WithTimeout(ctx, webPatience)
-		conn, err := route.From{Host: p.host}.Dial(soon, p.address)
-		cancel()
-		if err != nil {
-			continue
-		}
-		if i > 0 {
-			f.use(p, pages[0])
-		}
-		return conn
-	}
-	return nil
-}
-
-// use makes a page the one in use, unless another connection has changed it already.
-func (f *webForward) use(p, former webPage) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.pages[0].server.Name != former.server.Name {
-		return
-	}
-	i := slices.IndexFunc(f.pages, func(o webPage) bool { return o.server.Name == p.server.Name })
-	f.pages = slices.Concat([]webPage{p}, f.pages[:i], f.pages[i+1:])
-	fmt.Fprintf(f.stderr, "zkctl: %s does not answer any more; this is now the page of %s\n", former.server.Name, p.server.Name)
 }

@@ -1,10 +1,13 @@
-// Requests to the server. The credentials are only in this variable, and are gone when the page is closed.
+// Requests to the server. The credentials are gone when the page is closed.
 
 let credentials = null;
 
 export const signedIn = () => credentials?.user ?? '';
 
-export function signOut() { credentials = null; }
+export function signOut() {
+  if (credentials?.header.startsWith('token ')) sessionStorage.removeItem('key');
+  credentials = null;
+}
 
 // A Failure is an answer that is an error, with what to do about it.
 export class Failure extends Error {
@@ -48,10 +51,21 @@ export function post(path, body) {
   return send(path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) });
 }
 
-// signIn checks a user and a password, and keeps them if they are right.
-export async function signIn(user, password) {
-  const utf8 = String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)); // headers have bytes
-  const login = { user, header: 'digest ' + utf8 };
+async function use(login) {
   await send('sign-in', { method: 'POST' }, login);
   credentials = login;
+}
+
+// signIn checks a user and a password, and keeps them if they are right. Without a user, it signs in as a guest.
+export function signIn(user, password) {
+  const utf8 = String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)); // headers have bytes
+  return use(user ? { user, header: 'digest ' + utf8 } : { user: 'guest', header: 'ip' });
+}
+
+// signInWithKey signs in with the key in the address that zkctl web prints. The tab keeps the key for a reload. It is no
+// cookie, because those are also sent to other ports.
+export async function signInWithKey(key = sessionStorage.getItem('key')) {
+  if (!key) return;
+  await use({ user: 'operator', header: 'token ' + key });
+  sessionStorage.setItem('key', key);
 }

@@ -1,6 +1,6 @@
 // The frame of the page: views, refreshes, the user, colors and time zone.
 import { el, plain } from './dom.js';
-import { get, signedIn, signIn, signOut, Lost } from './api.js';
+import { get, signedIn, signIn, signInWithKey, signOut, Lost } from './api.js';
 import { ask } from './dialog.js';
 import { clock, useUTC, usesUTC } from './format.js';
 import { overview } from './overview.js';
@@ -122,9 +122,9 @@ async function toggleUser() {
     await ask({
       title: 'Sign in',
       content: [
-        el('label', {}, 'User', el('input', { name: 'user', autocomplete: 'username', required: true })),
+        el('label', {}, 'User', el('input', { name: 'user', autocomplete: 'username' })),
         el('label', {}, 'Password', el('input', { name: 'password', type: 'password', autocomplete: 'current-password' })),
-        el('p', { class: 'muted' }, 'A user of the JAAS file, or one of the scheme digest with all permissions on /. The page forgets the password when it is closed.'),
+        el('p', { class: 'muted' }, 'A user of the JAAS file, or one of the scheme digest that an ACL names. Leave both empty to change open znodes as a guest. The page forgets the password when it is closed.'),
       ],
       button: 'Sign in',
       action: (form) => signIn(form.elements.user.value, form.elements.password.value),
@@ -132,6 +132,17 @@ async function toggleUser() {
   }
   showUser();
   refresh();
+}
+
+// begin is open after a sign-in with the key of zkctl web, which leaves the address bar.
+async function begin() {
+  const key = /^#key=(\w+)$/.exec(location.hash)?.[1];
+  if (key) history.replaceState(null, '', location.pathname);
+  if (key || !view) {
+    await signInWithKey(key).catch(() => {}); // with an old key, the page offers to sign in
+    showUser();
+  }
+  open();
 }
 
 // The slash goes to the search field of the view, or to that of the znodes.
@@ -162,8 +173,8 @@ byId('zone').onclick = () => {
 };
 byId('user').onclick = toggleUser;
 byId('skip').onclick = () => main.focus();
-addEventListener('hashchange', open);
+addEventListener('hashchange', begin);
 addEventListener('keydown', keys);
-document.addEventListener('visibilitychange', () => (document.hidden ? clearTimeout(timer) : refresh()));
+document.addEventListener('visibilitychange', () => (document.hidden ? clearTimeout(timer) : view && refresh()));
 setInterval(refreshTitle, hiddenPause);
-open();
+begin();
