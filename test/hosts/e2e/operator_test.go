@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"regexp"
 	"testing"
 
@@ -32,10 +33,7 @@ func actsOnDefault(t *testing.T, w *world) {
 
 	const asNobody = `setpriv --reuid nobody --regid nogroup --clear-groups `
 	id := w.holder(t, leader, "/kept")
-	_, err := w.Session(t, leader).SetACL(t.Context(), "/kept", proto.WorldAnyone(), -1)
-	if err == nil {
-		t.Fatal("/kept is not protected")
-	}
+	saysNot(t, w.OK(t, "4lw", "dump", "-i", inv).Stdout, "/kept")
 	for _, how := range []string{"", "--servers localhost --admin-port 8080"} {
 		out := execIn(t, leader, `cd /; ZKCTL_AUTH=digest:nobody:anything `+asNobody+hostBinary+` sessions `+how+` --kill "$1" --yes 2>&1; echo "status $?"`, id)
 		says(t, out, "status 1", "sudo")
@@ -52,6 +50,8 @@ func actsOnDefault(t *testing.T, w *world) {
 			w.awaitText(t, "nobody has", "sessions", "-i", inv, "--path", path)
 		}
 	}
+	w.closesOnPage(t, inv, w.holder(t, w.Others(leader)[0], "/on-the-page"))
+	w.awaitText(t, "nobody has", "sessions", "-i", inv, "--path", "/on-the-page")
 	says(t, execIn(t, leader, `curl -fsS --noproxy '*' -H @"$1/zkctl.token" 127.0.0.1:8080/commands/stat_reset`, dataDir), `"error" : null`)
 
 	// A server that has crashed leaves its file, which must not keep the directory.
@@ -62,13 +62,26 @@ func actsOnDefault(t *testing.T, w *world) {
 	execIn(t, leader, `! test -e "$1"`, dataDir)
 }
 
+// closesOnPage closes a session through zkctl web, which needs the key in its address for that.
+func (w *world) closesOnPage(t *testing.T, inv, id string) {
+	t.Helper()
+	web := w.until(t, `(?s)#key=.*which leads|which leads.*#key=\w+\s`, "web", "-i", inv)
+	printed := regexp.MustCompile(`(http://\S+/)#key=(\w+)`).FindStringSubmatch(web.Text())
+	const post = `curl -s --noproxy '*' -w ' status %%{http_code}' -H 'Authorization: %s' -d '{"session": "%s"}' %spage/close-session`
+	w.Expect(t, 0, fmt.Sprintf(post, "digest made:up", id, printed[1]), "status 403")
+	w.Expect(t, 0, fmt.Sprintf(post, "token "+printed[2], id, printed[1]), "status 200")
+	must(t, web.Process.Signal(os.Interrupt))
+	web.Wait(t)
+}
+
 func actsOnSecure(t *testing.T, w *world) {
 	w.OK(t, "init", "--secure", "-f", "secure.yaml", w.Servers[0].Addr.String(), w.Servers[1].Addr.String(), w.Servers[2].Addr.String())
-	w = w.withEnv("ZKCTL_INVENTORY=secure.yaml")
+	const inventory = "ZKCTL_INVENTORY=secure.yaml"
+	w = w.withEnv(inventory)
 	w.OK(t, "install", "--yes")
 	for i, route := range []string{"", "ssh"} {
-		w, path := w.withEnv("ZKCTL_ROUTE="+route), fmt.Sprint("/lock-", i)
-		lock := w.Command(t, "exec zkctl lock "+path+" -- sleep 600").Start(t)
+		w, path := w.withEnv(inventory, "ZKCTL_ROUTE="+route), fmt.Sprint("/lock-", i)
+		lock := w.Command(t, "zkctl lock "+path+" -- sleep 600").Start(t)
 		w.awaitText(t, "holds", "sessions", "--path", path)
 		id := regexp.MustCompile(`0x[0-9a-f]+`).FindString(w.OK(t, "sessions", "--path", path).Stdout)
 		says(t, w.OK(t, "sessions", "--kill", id, "--yes").Stdout, "closed "+id)

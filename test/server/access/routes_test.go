@@ -20,6 +20,7 @@ type who int
 const (
 	everybody who = iota // also when logins are enforced
 	served               // whom the server serves as a client
+	genuine              // those of them who send no made-up login
 	signedIn             // whose password the server has checked
 	appOwner             // who may use /app
 	superOnly
@@ -41,7 +42,7 @@ func routes() map[string]route {
 		"/page/applications": {who: served, query: "?from=127.0.0.0/8"},
 		"/page/clients":      {who: served},
 		"/page/events":       {who: served},
-		"/page/search":       {who: served, lists: true, query: "?below=/&text=r"},
+		"/page/search":       {who: genuine, lists: true, query: "?below=/&text=r"},
 		"/page/znode":        {who: appOwner, query: "?path=/app"},
 		"/page/sign-in":      {who: signedIn, body: "{}"},
 		// These three fail after the check of the ACL, so they change nothing.
@@ -75,7 +76,7 @@ func routes() map[string]route {
 // may reports whether a user may use a route.
 func (w *world) may(u user, r route) bool {
 	return map[who]bool{
-		everybody: true, served: w.serves(u), signedIn: u.configured, appOwner: u.owns("app"), superOnly: u.super,
+		everybody: true, served: w.serves(u), genuine: w.serves(u) && (u.name == "" || u.configured), signedIn: u.configured, appOwner: u.owns("app"), superOnly: u.super,
 	}[r.who]
 }
 
@@ -92,7 +93,7 @@ func TestRoutes(t *testing.T) {
 					if may := w.may(u, r); may && status != cmp.Or(r.status, http.StatusOK) || !may && !refused {
 						t.Errorf("status %d; the user may use the route: %v\n%.500s", status, may, answer)
 					}
-					w.checkSecrets(t, u, answer, r.lists)
+					w.checkSecrets(t, u, answer, r.lists && w.may(u, r))
 					if hides := r.lists && !refused && !u.super && path != "/page/search"; hides && !regexp.MustCompile(`"hidden" : [1-9]`).MatchString(answer) {
 						t.Errorf("the answer does not say that it hides something:\n%s", answer)
 					}

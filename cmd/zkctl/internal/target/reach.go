@@ -88,13 +88,14 @@ func thisMachine() transport.Host { return transport.Local("this host", nil) }
 // newLogins prepares the logins to the hosts. They last until the command ends.
 func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets []Target, certain, needsRoot bool) *route.Logins {
 	run := cmdutil.Invoked(ctx)
-	if f.connector == nil {
+	if f.connect == nil {
 		var prompter transport.Prompter
 		if run.Terminal = cmp.Or(run.Terminal, ui.TerminalPrompter(env)); run.Terminal != nil {
 			prompter = transport.Remember(politePrompter{run.Terminal}, run.OnePassword)
 		}
-		f.connector = &install.Connector{Dialer: SSHDialer(env, prompter, run.AcceptNew, nil), Prompter: prompter}
-		run.Closers = append(run.Closers, func() { _ = f.connector.Dialer.Close() })
+		connector := install.Connector{Dialer: SSHDialer(env, prompter, run.AcceptNew, nil), Prompter: prompter}
+		f.connect = connector.Connect
+		run.Closers = append(run.Closers, func() { _ = connector.Dialer.Close() })
 	}
 	l := &route.Logins{Certain: certain || needsRoot}
 	for _, t := range targets {
@@ -110,7 +111,7 @@ func (f *Flags) newLogins(ctx context.Context, env cmdutil.Environment, targets 
 			ctx, cancel = context.WithTimeout(context.WithValue(ctx, unasked{}, true), f.Timeout)
 			defer cancel()
 		}
-		return f.connector.Connect(ctx, v, v.Name)
+		return f.connect(ctx, v, v.Name)
 	}
 	run.Closers = slices.Insert(run.Closers, 0, l.Close) // before the dialer
 	return l

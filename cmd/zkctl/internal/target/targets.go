@@ -19,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/clients"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 )
@@ -99,7 +98,7 @@ type Flags struct {
 	noCommands error // why the commands for passwords in the inventory must not run; nil if they may
 	namesOnly  bool  // the servers of an inventory are not asked from here
 
-	connector *install.Connector // of all logins, so that the user types a password once
+	connect func(context.Context, inventory.Server, string) (transport.Host, error) // for all logins, so that a password is typed once
 }
 
 // Flags returns the flags for a command.

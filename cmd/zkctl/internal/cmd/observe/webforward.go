@@ -74,7 +74,7 @@ func (f *webForward) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if conn == nil {
 		panic(http.ErrAbortHandler) // the page says that the connection is lost
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }() // the transport may have closed it
 	if hasKey {
 		header = token
 	}
