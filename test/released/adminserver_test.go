@@ -79,7 +79,8 @@ func startAdmin(t *testing.T, o ensemble.Options, sids ...int) *ensemble.Ensembl
 	o.Idle = true
 	o.Config = map[string]string{
 		"admin.enableServer": "true", "admin.rateLimiterIntervalInMS": "0", "forceSync": "no",
-		"standaloneEnabled": fmt.Sprint(o.Observers == 0), // one participant leads observers only without it
+		"DigestAuthenticationProvider.superDigest": "super:lK75jTNcA+U9vtVEw5vB51mj/w4=",
+		"standaloneEnabled":                        fmt.Sprint(o.Observers == 0), // one participant leads observers only without it
 	}
 	e := ensemble.Start(t, o)
 	for _, sid := range sids {
@@ -114,10 +115,10 @@ func adminOf(e *ensemble.Ensemble, sid int) adminServer {
 	return adminServer("http://" + hostOf(e, sid) + ":8080/commands")
 }
 
-// ask sends a command with all permissions on /.
+// ask sends a command as the super user.
 func (a adminServer) ask(t *testing.T, method, command string, body []byte) []byte {
 	t.Helper()
-	_, text := fetch.Do(t, method, string(a)+"/"+command, "digest root:secret", bytes.NewReader(body))
+	_, text := fetch.Do(t, method, string(a)+"/"+command, "digest super:secret", bytes.NewReader(body))
 	return text
 }
 

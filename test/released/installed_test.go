@@ -129,7 +129,7 @@ func (in installation) keep(t *testing.T, to string) {
 			return err
 		case path == "bin" || d.Name() == "managed-tls":
 			return fs.SkipDir
-		case d.IsDir() || d.Name() == "zkctl.lock" || d.Name() == "zookeeper.log":
+		case d.IsDir() || d.Name() == "zkctl.lock" || d.Name() == "zkctl.token" || d.Name() == "zookeeper.log":
 			return nil
 		case d.Name() == ".gitignore": // it would keep the certificate authority out of the commit
 			return nil

@@ -169,7 +169,7 @@ func keep(t *testing.T, from, to string) {
 			return err
 		}
 		switch filepath.Base(path) {
-		case "zkctl.lock", "zkctl.sock", "zookeeper_server.pid", "in-the-way", "zoo.cfg.bak":
+		case "zkctl.lock", "zkctl.sock", "zkctl.token", "zookeeper_server.pid", "in-the-way", "zoo.cfg.bak":
 			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(from, path))

@@ -102,7 +102,8 @@ func (w *watcher) copySmall() {
 			return
 		}
 		for _, e := range entries {
-			if path := filepath.Join(dir, e.Name()); !e.IsDir() && worthCopying(e.Name()) {
+			// worthCopying also judges what an earlier release sends, which does not know the token.
+			if path := filepath.Join(dir, e.Name()); !e.IsDir() && worthCopying(e.Name()) && e.Name() != "zkctl.token" {
 				found[path] = true
 				w.copyOther(path)
 			}

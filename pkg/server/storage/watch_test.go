@@ -70,7 +70,7 @@ func TestCheckAndRescue(t *testing.T) {
 	} {
 		t.Run(script, func(t *testing.T) {
 			s, o, dir := watched(t)
-			sh(t, dir, "echo mine >data/notes; echo marked >log/.mark")
+			sh(t, dir, "echo mine >data/notes; echo secret >data/zkctl.token; echo marked >log/.mark")
 			testutil.Must(t, s.Check())
 			sh(t, dir, script)
 			err := s.Check()
@@ -84,6 +84,9 @@ func TestCheckAndRescue(t *testing.T) {
 				_, _, err := rescueOf(t, s, 0).Save(RescueOptions{Dirs: []string{o.DataDir, o.LogDir}})
 				testutil.Must(t, err)
 				sh(t, dir, `[ "$(cat data/myid data/notes)" = "3`+"\n"+`mine" ]; grep -q marked log/.mark`)
+				if script == "rm -r data" {
+					sh(t, dir, "[ ! -e data/zkctl.token ]")
+				}
 			}
 			_ = s.Close() // it reports the missing log
 			o.Member = true
