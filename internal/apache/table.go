@@ -256,6 +256,7 @@ var keys = []Key{
 	{Name: "admin.rateLimiterIntervalInMS", Type: Int, Since: "3.9.0", Invalid: UseDefault, Unseen: true},
 	{Name: "admin.snapshot.enabled", Type: Bool, Since: "3.9.0", Invalid: UseFalse, Unseen: true},
 	{Name: "admin.restore.enabled", Type: Bool, Since: "3.9.0", Invalid: UseFalse, Unseen: true},
+	{Name: "admin.checkLogin", Type: Bool, Since: Never, Unseen: true},
 	{Name: "admin.page.enabled", Type: Bool, Since: Never, Invalid: UseFalse, Unseen: true},
 	{Name: "metricsProvider.className", Type: Text, From: File, Since: "3.6.0"},
 	{Name: "metricsProvider.httpHost", Type: Host, From: File, Since: "3.6.0"},

@@ -133,19 +133,20 @@ func TestServerLoginsOfAnInstalledEnsemble(t *testing.T) {
 }
 
 func TestDefaultsOfZooCfg(t *testing.T) {
-	const words, address, login = "4lw.checkACL=true", "quorum.checkAddress=true", "quorum.auth.serverRequireSasl=true"
+	const words, admin, address, login = "4lw.checkACL=true", "admin.checkLogin=true", "quorum.checkAddress=true", "quorum.auth.serverRequireSasl=true"
 	for keys, want := range map[string][]string{
-		"":                                     {words, address, login},
-		"config: {4lw.checkACL: false}":        {address, login},
-		"config: {quorum.checkAddress: false}": {words, login},
-		"auth: {servers: {open: true}}":        {words, address},
-		"config: {quorum.auth.enableSasl: false}": {words, address},
-		"version: 0.6.0": nil,
+		"":                              {words, admin, address, login},
+		"config: {4lw.checkACL: false}": {admin, address, login},
+		"config: {zookeeper.admin.checkLogin: false}": {words, address, login},
+		"config: {quorum.checkAddress: false}":        {words, admin, login},
+		"auth: {servers: {open: true}}":               {words, admin, address},
+		"config: {quorum.auth.enableSasl: false}":     {words, admin, address},
+		"version: 0.6.0":                              nil,
 	} {
 		f := newFakes(t, 3)
 		applyAll(t, f.session(t, withKeys(t, 3, keys), func(o *Options) { o.Binary = smallBinary(t, `{"version": "v0.6.0"}`) }))
 		cfg := f["zk1"].files["/etc/zkctl/zoo.cfg"].data
-		if got := lists.Filter([]string{words, address, login}, func(line string) bool { return strings.Contains(cfg, line) }); !slices.Equal(got, want) {
+		if got := lists.Filter([]string{words, admin, address, login}, func(line string) bool { return strings.Contains(cfg, line) }); !slices.Equal(got, want) {
 			t.Errorf("with %q, zoo.cfg has %q, want %q", keys, got, want)
 		}
 	}

@@ -45,6 +45,7 @@ func TestActingNeedsProof(t *testing.T) {
 	}{
 		"default":          {root: open},
 		"named user":       {root: append(zk.DigestACL(zk.PermAll, "made", "up"), open...), accepted: "digest made:up"},
+		"admin.checkLogin": {config: "admin.checkLogin=true\n", root: append(zk.DigestACL(zk.PermAll, "made", "up"), open...)},
 		"named for a part": {root: append(zk.DigestACL(zk.PermRead, "made", "up"), open...)},
 		"named address":    {root: append([]zk.ACL{{Perms: zk.PermAll, Scheme: "ip", ID: "127.0.0.1"}}, open...), accepted: "ip, digest made:up, digest app:guessed"},
 		"skipACL":          {config: "skipACL=yes\n", root: zk.DigestACL(zk.PermAll, "made", "up")},

@@ -170,6 +170,7 @@ func (c *Config) fields() map[string]field {
 		"admin.rateLimiterIntervalInMS": millis(&admin.RateLimiterInterval),
 		"admin.snapshot.enabled":        boolean(&admin.SnapshotEnabled),
 		"admin.restore.enabled":         boolean(&admin.RestoreEnabled),
+		"admin.checkLogin":              boolean(&admin.CheckLogin),
 		"admin.page.enabled":            boolean(&admin.PageEnabled),
 		"metricsProvider.className":     c.custom(setMetricsProvider, func() string { return c.Metrics.ClassName }),
 		"metricsProvider.httpHost":      text(&c.Metrics.Host),

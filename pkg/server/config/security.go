@@ -157,6 +157,9 @@ type Admin struct {
 	// SnapshotEnabled and RestoreEnabled offer these commands. Keys
 	// admin.snapshot.enabled and admin.restore.enabled. Default true.
 	SnapshotEnabled, RestoreEnabled bool
+	// CheckLogin lets only logins that the server has checked act on it, and no name in the ACL of the
+	// root. Key admin.checkLogin, which Apache does not have. Default false.
+	CheckLogin bool
 	// PageEnabled shows the web page. Key admin.page.enabled, which Apache does not have.
 	// Default true.
 	PageEnabled bool

@@ -80,7 +80,7 @@ func TestSecureRunningEnsemble(t *testing.T) {
 	if got := fmt.Sprint(report.Plan.LockedOut); got != "[{"+session+" none}]" {
 		t.Errorf("locked out: %s, want only %s", got, session)
 	}
-	says(t, run(0, "plan", "--diff"), session, "znodes that change: 3", "znodes that change: 2", "accept nothing else; logins between the servers, step 3 of 3")
+	says(t, run(0, "plan", "--diff"), session, "znodes that change: 3", "znodes that change: 2", "accept nothing else; new login between the servers, step 3 of 3")
 	says(t, run(1, "install", "--yes"), "stopped, because these clients would be locked out", session, "--allow-lockout")
 	eventually(t, "a read without a login", func() error { _, _, err := stranger.Get("/app/a"); return err })
 	stranger.Close()

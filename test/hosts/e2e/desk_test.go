@@ -72,7 +72,7 @@ func (d *desk) write(keys, away string) {
 			ports += fmt.Sprint(", secureClient: ", p[3])
 		}
 		if strings.Contains(away, fmt.Sprint(i+1)) {
-			more = fmt.Sprintf(", connection: ssh, ssh: {user: nobody, port: %d}", p[4])
+			more = fmt.Sprintf(", connection: ssh, ssh: {user: nobody, port: %d}", d.ports[0][4])
 		}
 		text += fmt.Sprintf("  - {name: zk%d, id: %[1]d, address: 127.0.0.1, ports: {%s, quorum: %d, election: %d}%s}\n", i+1, ports, p[1], p[2], more)
 	}

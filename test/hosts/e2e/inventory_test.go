@@ -84,7 +84,7 @@ func TestInitSecure(t *testing.T) {
 
 	pulled := d.exits(0, "inventory", "pull", "localhost")
 	says(t, pulled.Stdout, "file: hosts-secrets/admin")
-	says(t, pulled.Stderr, "hosts-secrets/admin, hosts-secrets/app, hosts-secrets/servers")
+	says(t, pulled.Stderr, "hosts-secrets/admin, hosts-secrets/app")
 	password := testutil.ReadFile(t, filepath.Join(d.dir, "hosts-secrets", "admin"))
 	saysNot(t, pulled.All(), strings.TrimSpace(string(password)))
 

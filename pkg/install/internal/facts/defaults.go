@@ -28,7 +28,9 @@ func (es *Ensemble) withDefaults(settings inventory.Config) inventory.Config {
 	if es.withoutDefaults() {
 		return settings
 	}
-	return migrate.WithDefaults(settings, inventory.Config{{Key: "4lw.checkACL", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"}})
+	return migrate.WithDefaults(settings, inventory.Config{
+		{Key: "4lw.checkACL", Value: "true"}, {Key: "admin.checkLogin", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"},
+	})
 }
 
 // leavesServerLogins reports whether the inventory leaves the logins between the servers to zkctl.

@@ -93,7 +93,10 @@ func (v *viewer) mayAct() error {
 	switch {
 	case allowed(v.mayAll) != proto.PermAll:
 		return denial("this user does not have all permissions on all znodes")
-	case !auth.Verified(v.ids) && !v.ownsRoot():
+	case auth.Verified(v.ids):
+	case v.s.Config.Admin.CheckLogin: // while the root is open, anybody can write a name into its ACL
+		return denial("the server cannot check this login, and admin.checkLogin is on")
+	case !v.ownsRoot():
 		return denial("the server cannot check this login, and the ACL of / does not name it with all permissions")
 	}
 	return nil
@@ -128,7 +131,7 @@ func (d denial) Error() string { return string(d) }
 func (denial) Unwrap() error   { return admin.ErrNotAuthorized }
 
 // actRemedy is the remedy for a [denial].
-const actRemedy = "check the password, or use a super user: others need all permissions on all znodes, and their name in the ACL of /; " +
+const actRemedy = "check the password, or use a super user: others need a login that the server knows, and all permissions on all znodes; " +
 	"zkctl needs no login with an inventory (-i), or with sudo on the server's host"
 
 // Remedy returns an instruction, without a full stop.
