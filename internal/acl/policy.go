@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,32 +30,28 @@ func NewPolicy(text string) (client.ACLPolicy, error) {
 type policy []client.ACL
 
 func (p policy) Choose(ctx context.Context, c *client.Client, znodes []client.NewZnode) error {
-	known := make(map[string][]client.ACL) // a request may create a parent and its children
-	for i := range znodes {
-		z, parent := &znodes[i], path.Dir(znodes[i].Path)
-		switch {
-		case z.HasACL:
-		case p != nil:
-			z.ACL = p
-		case known[parent] != nil:
-			z.ACL = known[parent]
-		default:
-			list, err := Read(ctx, c, parent)
-			// Callers create the parents of a path without asking whether they exist.
-			if errors.Is(err, client.ErrNoAuth) {
-				if _, there := c.Stat(ctx, z.Path); there == nil && len(znodes) == 1 {
-					return client.ErrNodeExists
-				}
-			}
-			if err != nil {
-				return fmt.Errorf("inherit an ACL: %w", err)
-			}
-			z.ACL, known[parent] = list, list
+	for i, z := range znodes {
+		if znodes[i].Needs = 0; !z.HasACL && p != nil { // whoever asks for the parent's ACL gets nothing in addition
+			znodes[i].ACL = p
 		}
-		known[z.Path] = z.ACL
 	}
-	return nil
+	if p != nil {
+		return nil
+	}
+	return inherit(ctx, c, znodes)
 }
+
+// inherit gives znodes the ACLs of their parents, or says what to do instead.
+func inherit(ctx context.Context, c *client.Client, znodes []client.NewZnode) error {
+	err := c.InheritACLs(ctx, znodes)
+	if errors.As(err, new(*client.InheritError)) {
+		return fmt.Errorf("%w; %s", err, Remedy)
+	}
+	return err
+}
+
+// Remedy says what to do about a [client.InheritError].
+const Remedy = "name the ACL with --acl, or log in as a user with all permissions there"
 
 func (policy) Created(context.Context, *client.Client, []client.NewZnode) {}
 
@@ -81,8 +78,8 @@ const (
 	patience = time.Second
 )
 
-// A Warner is the policy without --acl. It changes no ACL. It warns once, of the first new znode that everybody may change
-// although its parent is protected.
+// A Warner is the policy without --acl. A znode that brings no ACL inherits that of its parent. The Warner warns once, of the
+// first znode whose own ACL lets everybody change it although its parent is protected.
 type Warner struct {
 	Warn func(text string)
 
@@ -91,8 +88,13 @@ type Warner struct {
 	writable map[string]bool // by everybody
 }
 
-// Choose keeps the ACLs.
-func (*Warner) Choose(context.Context, *client.Client, []client.NewZnode) error { return nil }
+// Choose inherits ACLs. Unless the caller needs something else, it must be able to read and change its znodes.
+func (*Warner) Choose(ctx context.Context, c *client.Client, znodes []client.NewZnode) error {
+	for i := range znodes {
+		znodes[i].Needs = cmp.Or(znodes[i].Needs, client.PermRead|client.PermWrite)
+	}
+	return inherit(ctx, c, znodes)
+}
 
 // Created compares the znodes with their parents.
 func (w *Warner) Created(ctx context.Context, c *client.Client, znodes []client.NewZnode) {
@@ -106,15 +108,11 @@ func (w *Warner) Created(ctx context.Context, c *client.Client, znodes []client.
 	for _, z := range znodes {
 		w.writable[z.Path] = Everybody(z.ACL, client.PermWrite)
 		parent := path.Dir(z.Path)
-		if w.warned || !w.writable[z.Path] || !w.protected(ctx, c, parent) {
+		if w.warned || !z.HasACL || !w.writable[z.Path] || !w.protected(ctx, c, parent) {
 			continue
 		}
-		do := "--acl inherit gives new znodes the ACL of their parent"
-		if z.HasACL {
-			do = "zkctl znode setAcl changes its ACL"
-		}
 		w.warned = true
-		w.Warn(fmt.Sprintf("everybody may change the new znode %s, although %s is protected; %s", z.Path, parent, do))
+		w.Warn(fmt.Sprintf("everybody may change the new znode %s, although %s is protected; zkctl znode setAcl changes its ACL", z.Path, parent))
 	}
 }
 

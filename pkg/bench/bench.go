@@ -40,6 +40,9 @@ type Config struct {
 // sessionTimeout is the timeout that the sessions ask for.
 const sessionTimeout = 30 * time.Second
 
+// needs are the permissions that a run needs for its znodes.
+const needs = client.PermRead | client.PermWrite | client.PermDelete
+
 // maxDials is how many connections are opened at the same time.
 const maxDials = 100
 
@@ -95,11 +98,9 @@ func Open(ctx context.Context, cfg Config) (*Bench, error) {
 		return nil, errors.Join(err, b.Close(ctx))
 	}
 	// The connections of the loads do not use the client, so its policy is asked once for all their znodes.
-	first := []client.NewZnode{{Path: b.Root() + "/k", ACL: client.WorldACL()}}
-	if policy := cfg.Client.ACLs; policy != nil {
-		if err := policy.Choose(limited, control, first); err != nil {
-			return nil, errors.Join(err, b.Close(ctx))
-		}
+	first := []client.NewZnode{{Path: b.Root() + "/k", ACL: client.WorldACL(), Needs: needs}}
+	if err := control.ChooseACLs(limited, first); err != nil {
+		return nil, errors.Join(err, b.Close(ctx))
 	}
 	b.acl = first[0].ACL
 	b.root = strings.TrimRight(cfg.Client.Chroot, "/") + b.Root()
@@ -126,7 +127,7 @@ func (b *Bench) createRoot(ctx context.Context) error {
 			} else if !errors.Is(err, client.ErrNoNode) {
 				return err
 			}
-			switch _, err := b.control.Create(ctx, p, nil); {
+			switch _, err := b.control.Create(ctx, p, nil, client.Inherit(needs)); {
 			case err == nil:
 				b.created = append(b.created, p)
 			case !errors.Is(err, client.ErrNodeExists):
@@ -134,7 +135,7 @@ func (b *Bench) createRoot(ctx context.Context) error {
 			}
 		}
 		p := path.Join(b.cfg.Path, fmt.Sprintf("run-%08x", rand.Uint32()))
-		_, err := b.control.Create(ctx, p, nil)
+		_, err := b.control.Create(ctx, p, nil, client.Inherit(needs))
 		if err == nil {
 			b.created = append(b.created, p)
 			return nil

@@ -265,7 +265,7 @@ func (b *Bench) prepare(ctx context.Context) error {
 		return nil
 	}
 	for dir := 0; dir*dirSize < b.cfg.Keys; dir++ {
-		if _, err := b.control.Create(ctx, path.Join(b.Root(), fmt.Sprintf("k%04d", dir)), nil); err != nil && !errors.Is(err, client.ErrNodeExists) {
+		if _, err := b.control.Create(ctx, path.Join(b.Root(), fmt.Sprintf("k%04d", dir)), nil, client.Inherit(needs)); err != nil && !errors.Is(err, client.ErrNodeExists) {
 			return err
 		}
 	}

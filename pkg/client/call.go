@@ -48,6 +48,19 @@ func (c *Client) do(ctx context.Context, r *call) (*jute.Decoder, error) {
 	if err := c.enqueue(r); err != nil {
 		return nil, err
 	}
+	return c.await(ctx, r)
+}
+
+// start sends a read without waiting for the answer.
+func (c *Client) start(r *call) {
+	r.done = make(chan struct{})
+	if err := c.enqueue(r); err != nil {
+		r.finish(err)
+	}
+}
+
+// await waits for the answer to a request.
+func (c *Client) await(ctx context.Context, r *call) (*jute.Decoder, error) {
 	select {
 	case <-r.done:
 		if r.write && errors.Is(r.err, ErrReplyTooLarge) {

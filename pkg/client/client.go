@@ -38,7 +38,7 @@ type Config struct {
 	Auth []Auth
 	// SASL authenticates each connection with DIGEST-MD5 or Kerberos.
 	SASL *SASL
-	// ACLs chooses the ACLs of new znodes. Without it they get [WorldACL], or that of [WithACL].
+	// ACLs chooses the ACLs of new znodes. Without it they get [WorldACL], or that of [WithACL] or [Inherit].
 	ACLs ACLPolicy
 	// ReadOnly accepts a server without a quorum, which serves only reads, while there is no other one. A session that began
 	// there is replaced by another one, with the same watches, as soon as a server has a quorum.

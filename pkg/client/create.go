@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -19,7 +20,7 @@ const (
 	Container  Mode = 4 // until its last child was deleted; needs servers of version 3.5.3 or newer
 )
 
-// A CreateOption changes how a znode is created: a [Mode], [TTL] or [WithACL].
+// A CreateOption changes how a znode is created: a [Mode], [TTL], [WithACL] or [Inherit].
 type CreateOption interface{ apply(*newNode) }
 
 type newNode struct {
@@ -27,7 +28,8 @@ type newNode struct {
 	ttl  time.Duration
 	acl  []ACL
 
-	hasACL bool // acl is that of WithACL
+	hasACL bool  // acl is that of WithACL
+	needs  int32 // see Inherit
 }
 
 func (m Mode) apply(n *newNode) { n.mode |= m }
@@ -45,11 +47,18 @@ func WithACL(acl ...ACL) CreateOption {
 	return option(func(n *newNode) { n.acl, n.hasACL = acl, true })
 }
 
+// Inherit gives the znode the ACL of its parent, as [Client.InheritACLs] does, unless [WithACL] or [Config.ACLs] gives it one. needs
+// are the permissions that the client needs for the znode, at least one.
+func Inherit(needs int32) CreateOption { return option(func(n *newNode) { n.needs = needs }) }
+
 // A NewZnode is a znode that a request creates.
 type NewZnode struct {
 	Path   string // without the number of a sequential znode
 	ACL    []ACL
-	HasACL bool // the ACL is that of [WithACL]
+	HasACL bool  // the ACL is that of [WithACL]
+	Needs  int32 // the permissions that its creator needs, see [Inherit]
+
+	sequential bool
 }
 
 // An ACLPolicy chooses the ACLs of new znodes. Its methods get the znodes of one request in their order, and may use the client.
@@ -60,20 +69,35 @@ type ACLPolicy interface {
 	Created(ctx context.Context, c *Client, znodes []NewZnode)
 }
 
+// ChooseACLs gives znodes the ACLs that they would get if one request created them.
+func (c *Client) ChooseACLs(ctx context.Context, znodes []NewZnode) error {
+	if c.cfg.ACLs != nil {
+		return c.cfg.ACLs.Choose(ctx, c, znodes)
+	}
+	for i, z := range znodes {
+		znodes[i].HasACL = z.HasACL || z.Needs == 0
+	}
+	return c.InheritACLs(ctx, znodes)
+}
+
 // chooseACLs applies the policy to the operations that create znodes. It returns the operations to send, and a function to
 // call after their success.
 func (c *Client) chooseACLs(ctx context.Context, ops []Op) ([]Op, func(), error) {
 	var znodes []NewZnode
 	var at []int
 	for i, o := range ops {
-		if req, ok := o.body.(*proto.CreateRequest); ok && o.err == nil && c.cfg.ACLs != nil {
-			znodes, at = append(znodes, NewZnode{o.path, req.ACL, o.hasACL}), append(at, i)
+		if req, ok := o.body.(*proto.CreateRequest); ok && (c.cfg.ACLs != nil || o.node.needs != 0) {
+			if _, err := c.multiOp(o); err != nil {
+				return ops, func() {}, nil // the request is refused before it is sent
+			}
+			z := NewZnode{Path: o.path, ACL: req.ACL, HasACL: o.node.hasACL, Needs: o.node.needs, sequential: o.node.mode&Sequential != 0}
+			znodes, at = append(znodes, z), append(at, i)
 		}
 	}
 	if len(znodes) == 0 {
 		return ops, func() {}, nil
 	}
-	if err := c.cfg.ACLs.Choose(ctx, c, znodes); err != nil {
+	if err := c.ChooseACLs(ctx, znodes); err != nil {
 		return nil, nil, err
 	}
 	ops = slices.Clone(ops)
@@ -81,24 +105,23 @@ func (c *Client) chooseACLs(ctx context.Context, ops []Op) ([]Op, func(), error)
 		req := *ops[i].body.(*proto.CreateRequest)
 		req.ACL, ops[i].body = znodes[n].ACL, &req
 	}
-	return ops, func() { c.cfg.ACLs.Created(ctx, c, znodes) }, nil
+	return ops, func() {
+		if c.cfg.ACLs != nil {
+			c.cfg.ACLs.Created(ctx, c, znodes)
+		}
+	}, nil
 }
 
-// hasACL reports whether one of the options is [WithACL].
-func hasACL(options []CreateOption) bool {
-	var n newNode
-	for _, o := range options {
-		o.apply(&n)
-	}
-	return n.hasACL
-}
-
-// createRequest returns the operation and the body, except for the path.
-func createRequest(data []byte, options []CreateOption) (proto.Op, *proto.CreateRequest, error) {
+func newNodeOf(options []CreateOption) newNode {
 	n := newNode{acl: proto.WorldAnyone()}
 	for _, o := range options {
 		o.apply(&n)
 	}
+	return n
+}
+
+// createRequest returns the operation and the body, except for the path.
+func createRequest(data []byte, n newNode) (proto.Op, *proto.CreateRequest, error) {
 	req := &proto.CreateRequest{Data: data, ACL: n.acl, TTL: n.ttl.Milliseconds()}
 	switch {
 	case n.ttl < 0 || n.ttl > 0 && n.ttl < time.Millisecond:
@@ -123,7 +146,8 @@ func createRequest(data []byte, options []CreateOption) (proto.Op, *proto.Create
 
 // Create creates a znode and returns its path, to which the server has appended a number if it is [Sequential].
 func (c *Client) Create(ctx context.Context, path string, data []byte, options ...CreateOption) (string, error) {
-	op, req, err := createRequest(data, options)
+	n := newNodeOf(options)
+	op, req, err := createRequest(data, n)
 	if err == nil {
 		// The number is appended to the path, so a sequential znode may have no name of its own.
 		check := path
@@ -135,8 +159,10 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, options .
 	if err != nil {
 		return "", wrap("create", path, err)
 	}
-	ops, done, err := c.chooseACLs(ctx, []Op{{path: path, body: req, hasACL: hasACL(options)}})
-	if err != nil {
+	ops, done, err := c.chooseACLs(ctx, []Op{{path: path, body: req, node: n}})
+	if e, ok := errors.AsType[*Error](err); ok && e.Op == "create" {
+		return "", err
+	} else if err != nil {
 		return "", wrap("create", path, err)
 	}
 	req = ops[0].body.(*proto.CreateRequest)

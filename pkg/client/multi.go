@@ -14,14 +14,15 @@ type Op struct {
 	op         proto.Op
 	body       any
 	read       bool
-	hasACL     bool // see NewZnode
+	node       newNode // of a create
 	err        error
 }
 
 // CreateOp creates a znode, as [Client.Create].
 func CreateOp(path string, data []byte, options ...CreateOption) Op {
-	op, req, err := createRequest(data, options)
-	return Op{name: "create", path: path, op: op, body: req, hasACL: hasACL(options), err: err}
+	n := newNodeOf(options)
+	op, req, err := createRequest(data, n)
+	return Op{name: "create", path: path, op: op, body: req, node: n, err: err}
 }
 
 // SetOp replaces the data of a znode, as [Client.Set].

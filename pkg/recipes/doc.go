@@ -16,6 +16,10 @@
 //	Semaphore    kazoo's Semaphore
 //	Lead         Curator's LeaderLatch and LeaderSelector; kazoo's Election
 //
+// # ACLs
+//
+// New znodes get the ACL of their parent, see [client.Client.InheritACLs]. [client.Config].ACLs gives them another one.
+//
 // # Losing a lock
 //
 // A lock belongs to a session, and ends with it. A [Hold] therefore makes a small write every sixth of the session timeout.

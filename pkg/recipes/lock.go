@@ -20,6 +20,12 @@ var ErrTaken = errors.New("the lock is taken")
 // cannot order the requests. Delete the znode while nobody uses it.
 var ErrNumbersUsedUp = errors.New("its sequence numbers are used up")
 
+// New znodes get the ACL of their parent. The client reads its entries, and also removes them from their list.
+var (
+	asEntry = client.Inherit(client.PermRead)
+	asList  = client.Inherit(client.PermRead | client.PermDelete)
+)
+
 // Options describe a request for a lock.
 type Options struct {
 	// Data describes the holder, for those who list the queue. It is the data of the znodes.
@@ -112,7 +118,7 @@ func (q *queuer) wait(ctx context.Context, try bool) error {
 func (q *queuer) join(ctx context.Context) error {
 	ops := make([]client.Op, len(q.names))
 	for i, name := range q.names {
-		ops[i] = client.CreateOp(zpath.Child(q.path, prefix(q.id, name)), q.data, client.Ephemeral, client.Sequential)
+		ops[i] = client.CreateOp(zpath.Child(q.path, prefix(q.id, name)), q.data, client.Ephemeral, client.Sequential, asEntry)
 	}
 	_, err := q.c.Multi(ctx, ops...)
 	switch {
@@ -222,7 +228,7 @@ func awaitDeletion(ctx context.Context, c *client.Client, path string) error {
 // ensure creates a znode and its parents if they do not exist. They stay, because kazoo does not create them twice.
 func ensure(ctx context.Context, c *client.Client, path string) error {
 	for {
-		_, err := c.Create(ctx, path, nil)
+		_, err := c.Create(ctx, path, nil, asList)
 		switch {
 		case err == nil, errors.Is(err, client.ErrNodeExists):
 			return nil

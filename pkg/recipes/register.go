@@ -62,7 +62,7 @@ func (r Registration) changed(err error) {
 func (r Registration) during(ctx context.Context, c *client.Client) error {
 	node := zpath.Child(r.Path, r.Name)
 	for {
-		_, err := c.Create(ctx, node, r.Data, client.Ephemeral)
+		_, err := c.Create(ctx, node, r.Data, client.Ephemeral, asEntry)
 		switch {
 		case errors.Is(err, client.ErrNoNode):
 			err = ensure(ctx, c, r.Path)

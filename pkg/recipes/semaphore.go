@@ -59,7 +59,7 @@ func Semaphore(ctx context.Context, c *client.Client, path string, slots int, o 
 	}
 	for {
 		// If somebody has deleted the request for the lock, another client may use the free slot.
-		_, err := c.Multi(ctx, client.CheckOp(q.nodes[0], client.AnyVersion), client.CreateOp(lease, o.Data, client.Ephemeral))
+		_, err := c.Multi(ctx, client.CheckOp(q.nodes[0], client.AnyVersion), client.CreateOp(lease, o.Data, client.Ephemeral, asEntry))
 		if lostAnswer(ctx, err) {
 			continue
 		}
@@ -92,7 +92,7 @@ func ensureSlots(ctx context.Context, c *client.Client, path string, slots int) 
 				return err
 			}
 		}
-		if _, err := c.Create(ctx, path, []byte(strconv.Itoa(slots))); err != nil && !errors.Is(err, client.ErrNodeExists) && !lostAnswer(ctx, err) {
+		if _, err := c.Create(ctx, path, []byte(strconv.Itoa(slots)), asList); err != nil && !errors.Is(err, client.ErrNodeExists) && !lostAnswer(ctx, err) {
 			return err
 		}
 		data, _, err = c.Get(ctx, path)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	acls "github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/plaintext"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -22,6 +23,9 @@ func (f failure) Unwrap() error { return f.err }
 // explain returns the error of a request for a znode in the words of zkCli.sh.
 func explain(err error, path string) error {
 	path = plaintext.Of(path)
+	if e, ok := errors.AsType[*client.InheritError](err); ok {
+		return failure{"Insufficient permission: " + path + " (" + plaintext.Of(e.Error()) + "; " + acls.Remedy + ")", err}
+	}
 	for _, known := range []struct {
 		err  error
 		text string

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	acls "github.com/zkctl/zkctl/internal/acl"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -171,18 +170,15 @@ func createQuota(ctx context.Context, c *client.Client, path string, l Limits) e
 		return fmt.Errorf("%s has a quota already, which is below %s: delete that first", inside, path)
 	}
 	at := quotaRoot + path
-	var options []client.CreateOption
-	if list, err := acls.Read(ctx, c, quotaRoot); err == nil { // else everybody could change the new quota
-		options = append(options, client.WithACL(list...))
-	}
-	if err := createParents(ctx, c, at+"/", options...); err != nil {
+	inherit := client.Inherit(client.PermRead | client.PermWrite) // else everybody could change the new quota
+	if err := createParents(ctx, c, at+"/", inherit); err != nil {
 		return err
 	}
 	// The usage comes first, because the server begins to count when the limits appear.
-	if _, err := c.Create(ctx, at+usageOf, []byte("count=0,bytes=0"), options...); err != nil && !errors.Is(err, client.ErrNodeExists) {
+	if _, err := c.Create(ctx, at+usageOf, []byte("count=0,bytes=0"), inherit); err != nil && !errors.Is(err, client.ErrNodeExists) {
 		return explain(err, at+usageOf)
 	}
-	_, err = c.Create(ctx, at+limitsOf, []byte(l.String()), options...)
+	_, err = c.Create(ctx, at+limitsOf, []byte(l.String()), inherit)
 	return explain(err, at+limitsOf)
 }
 

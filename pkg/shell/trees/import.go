@@ -112,7 +112,38 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 			return err
 		}
 	}
+	if err := plan.chooseACLs(ctx, s.Client); err != nil {
+		return err
+	}
 	return plan.apply(ctx, s)
+}
+
+// chooseACLs finds the ACLs of the new znodes for which the file has none. That cannot wait until they are created, because
+// their parents may have a former or a temporary ACL then.
+func (p *importPlan) chooseACLs(ctx context.Context, c *client.Client) error {
+	var znodes []client.NewZnode
+	var changes []*change
+	for i, ch := range p.write {
+		if ch.from != nil && !ch.acl {
+			continue
+		}
+		z := client.NewZnode{Path: ch.path, ACL: ch.to.acl, HasACL: ch.to.acl != nil, Needs: client.PermRead | client.PermWrite}
+		if ch.to.counter > 0 {
+			z.Needs |= client.PermDelete
+		}
+		znodes, changes = append(znodes, z), append(changes, &p.write[i])
+	}
+	ctx, cancel := soon(ctx)
+	defer cancel()
+	if err := c.ChooseACLs(ctx, znodes); err != nil {
+		return err
+	}
+	for i, ch := range changes {
+		if ch.to.acl == nil {
+			ch.chosen = znodes[i].ACL
+		}
+	}
+	return nil
 }
 
 func planImport(ctx context.Context, s *command.Session, list []*entry, root string, exists, prune bool) (*importPlan, error) {

@@ -98,7 +98,10 @@ func (w *writer) createOps(ops []client.Op, c change, raised map[string]bool) []
 		}
 	}
 	raiseOnce(path.Dir(c.path))
-	if c.to.acl == nil {
+	switch {
+	case c.chosen != nil:
+		return append(ops, client.CreateOp(c.path, c.to.data, client.WithACL(c.chosen...)))
+	case c.to.acl == nil:
 		return append(ops, client.CreateOp(c.path, c.to.data))
 	}
 	data := c.to.data

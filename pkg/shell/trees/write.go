@@ -45,6 +45,8 @@ type change struct {
 	// version is the one to raise the znode to, or 0. If the leader cannot do that, it takes versionSteps writes.
 	version, versionSteps int32
 	closed                bool // only the restore may create its children, until its counter is right
+	// chosen is the ACL of a new znode whose source has none.
+	chosen []client.ACL
 }
 
 // changeOf compares a znode with the wanted one. Either may be nil.
@@ -67,9 +69,14 @@ func (c change) size() int {
 	}
 	if c.to != nil {
 		n += len(c.to.data)
-		for _, a := range c.to.acl {
-			n += 12 + len(a.ID.Scheme) + len(a.ID.ID)
-		}
+		n += aclSize(c.to.acl) + aclSize(c.chosen)
+	}
+	return n
+}
+
+func aclSize(list []client.ACL) (n int) {
+	for _, a := range list {
+		n += 12 + len(a.ID.Scheme) + len(a.ID.ID)
 	}
 	return n
 }
