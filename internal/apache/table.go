@@ -16,6 +16,7 @@ const (
 	noObserverMaster = "observers connect to the leader"
 	unlimitedSyncs   = "synchronisations of learners are not limited in number"
 	javaTuning       = "it tunes threads, buffers or caches of the Java server, which this one does not have"
+	noSupplier       = "zkctl cannot load Java classes, and does not start if this one would supply TLS"
 	logFlags         = "logging is set with the flags --log-file, --log-format and --log-level"
 	clientsOnly      = "only clients read it"
 	noFlushTimer     = "syncs are grouped by what waits while the last one runs, without a timer"
@@ -25,7 +26,7 @@ const (
 
 // keys has the keys of Apache ZooKeeper 3.4 to 3.10 (QuorumPeerConfig.java, zookeeperAdmin.md) and zkctl's own, in the
 // order in which they are shown. A key with an effect also needs a field in pkg/server/config/fields.go. A key that
-// protects data must not have NoEffect: the server has to refuse it.
+// decides about trust may have NoEffect only if pkg/server/config/trust.go refuses it.
 var keys = []Key{
 	// Storage
 	{Name: "dataDir", Type: Text, From: File, Since: always},
@@ -127,7 +128,7 @@ var keys = []Key{
 	{Name: "ssl.protocol", Type: Text},
 	{Name: "ssl.enabledProtocols", Type: Text},
 	{Name: "ssl.ciphersuites", Type: Text},
-	{Name: "ssl.context.supplier.class", Type: Text, NoEffect: javaTuning},
+	{Name: "ssl.context.supplier.class", Type: Text, NoEffect: noSupplier},
 	{Name: "ssl.hostnameVerification", Type: Bool, Invalid: UseFalse},
 	{Name: "ssl.clientHostnameVerification", Type: Bool, Since: "3.8.1", Invalid: UseFalse},
 	{Name: "ssl.allowReverseDnsLookup", Type: Bool, Since: "3.8.1", Invalid: UseFalse},
@@ -156,7 +157,7 @@ var keys = []Key{
 	{Name: "ssl.quorum.protocol", Type: Text, Since: "3.5.5"},
 	{Name: "ssl.quorum.enabledProtocols", Type: Text, Since: "3.5.5"},
 	{Name: "ssl.quorum.ciphersuites", Type: Text, Since: "3.5.5"},
-	{Name: "ssl.quorum.context.supplier.class", Type: Text, Since: "3.5.5", NoEffect: javaTuning},
+	{Name: "ssl.quorum.context.supplier.class", Type: Text, Since: "3.5.5", NoEffect: noSupplier},
 	{Name: "ssl.quorum.hostnameVerification", Type: Bool, Since: "3.5.5", Invalid: UseFalse},
 	{Name: "ssl.quorum.clientHostnameVerification", Type: Bool, Since: "3.5.5", Invalid: UseFalse},
 	{Name: "ssl.quorum.allowReverseDnsLookup", Type: Bool, Since: "3.5.5", Invalid: UseFalse},
@@ -170,7 +171,7 @@ var keys = []Key{
 	{Name: "client.certReload", Type: Bool, Since: "3.7.2", Invalid: UseFalse, Unseen: true},
 	{Name: "netty.server.outstandingHandshake.limit", Type: Int, Min: minInt, Hex: true, Invalid: UseDefault},
 	{Name: "ssl.authProvider", Type: Text},
-	{Name: "ssl.sslProvider", Type: Text, NoEffect: javaTuning},
+	{Name: "ssl.sslProvider", Type: Text, NoEffect: "TLS comes from Go's library, with the same stores, protocols and cipher suites"},
 	{Name: "sslQuorum", Type: Bool, From: File, Since: "3.5.5"},
 	{Name: "portUnification", Type: Bool, From: File, Since: "3.5.5"},
 	{Name: "sslQuorumReloadCertFiles", Type: Bool, From: File, Since: "3.5.5", Unseen: true},

@@ -104,6 +104,9 @@ func (r *reader) addSources(sources []Source) {
 		r.file = s.Name
 		for _, p := range s.Properties {
 			key, problem, do := keyOf(p.Key, s.Java)
+			if key == "" {
+				r.java[p.Key] = trim(p.Value)
+			}
 			switch {
 			case key != "":
 				r.sourceKeys = append(r.sourceKeys, key)

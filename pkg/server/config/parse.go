@@ -73,15 +73,16 @@ type reader struct {
 	file          string // the file being read
 	fields        map[string]field
 	serverLine    map[int64]int
-	unreadServers bool     // a server's line could not be read, so the number of servers is unknown
-	sourceKeys    []string // keys that sources set, in order
+	unreadServers bool              // a server's line could not be read, so the number of servers is unknown
+	sourceKeys    []string          // keys that sources set, in order
+	java          map[string]string // the properties of sources that set no key
 	faults        Faults
 	warnings      []Warning
 	unlisted      int // further warnings
 }
 
 func newReader(name string) *reader {
-	r := &reader{cfg: defaults(), file: name, serverLine: map[int64]int{}}
+	r := &reader{cfg: defaults(), file: name, serverLine: map[int64]int{}, java: map[string]string{}}
 	r.cfg.File, r.fields = name, r.cfg.fields()
 	return r
 }

@@ -28,9 +28,11 @@ type TLS struct {
 	// EnabledProtocols and CipherSuites are Java's names, separated by commas in the file. Empty: a
 	// secure selection. Keys ssl.enabledProtocols and ssl.ciphersuites.
 	EnabledProtocols, CipherSuites []string
-	// ContextSupplierClass is a Java class that creates the TLS context. It has no effect here. Key
+	// ContextSupplierClass is a Java class that creates the TLS context. It is refused here. Key
 	// ssl.context.supplier.class.
 	ContextSupplierClass string
+	// Refusals say why this TLS must not be served, and what to do. See [Unfollowed].
+	Refusals []string
 	// HostnameVerification checks the name in the certificate of the server for an outgoing
 	// connection. Key ssl.hostnameVerification. Default true.
 	HostnameVerification bool

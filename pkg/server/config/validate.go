@@ -108,6 +108,7 @@ func (r *reader) validate() {
 	r.checkLimits()
 	r.checkMultiAddress()
 	r.checkSecurity()
+	r.checkTrust()
 	r.checkUnused()
 }
 

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/internal/names"
@@ -78,7 +79,7 @@ func New(opts Options) (*Keys, error) {
 // refuse returns an error for each unsupported setting. Settings that protect connections are never
 // ignored silently.
 func refuse(prefix string, c config.TLS) error {
-	var errs []error
+	errs := lists.Map(c.Refusals, errors.New)
 	if c.CRL {
 		errs = append(errs, fmt.Errorf("%scrl=true: revocation lists are not fetched here: remove the key, and keep certificates short-lived or drop their authority from %[1]strustStore", prefix))
 	}

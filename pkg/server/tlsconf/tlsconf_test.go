@@ -251,6 +251,7 @@ func TestRefused(t *testing.T) {
 		{"no key", func(c *config.TLS) { c.KeyStore.Location = onlyCert }, "it holds no private key"},
 		{"Bouncy Castle", func(c *config.TLS) { c.KeyStore.Type = "bcfks" }, "convert it with keytool"},
 		{"password file", func(c *config.TLS) { c.TrustStore.PasswordPath = "/nowhere" }, "ssl.trustStore.passwordPath=/nowhere"},
+		{"unfollowed", func(c *config.TLS) { c.Refusals = []string{"ssl.context.supplier.class: no"} }, "ssl.context.supplier.class"},
 		{"crl", func(c *config.TLS) { c.CRL = true }, "ssl.crl=true"},
 		{"ocsp", func(c *config.TLS) { c.OCSP = true }, "ssl.ocsp=true"},
 		{"protocol", func(c *config.TLS) { c.Protocol = "TLSv1.1" }, "ssl.protocol: TLSv1.1 is not spoken"},

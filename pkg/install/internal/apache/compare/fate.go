@@ -167,6 +167,9 @@ func (o *oldServer) lost(l line) (Setting, bool) {
 // whyUnsupported returns why zkctl's server cannot do what a value asks for, or "".
 func (o *oldServer) whyUnsupported(key, value string) string {
 	const noClasses = "zkctl cannot load Java classes"
+	if lost := o.unfollowed(o.Config, key); lost.Name != "" {
+		return "it " + lost.Problem + "; " + lost.Do
+	}
 	switch class := strings.TrimPrefix(value, "org.apache.zookeeper.server.auth."); {
 	case value == "":
 	case among(key, "authProvider.*") && !among(class, `SASLAuthenticationProvider X509AuthenticationProvider
@@ -179,7 +182,11 @@ func (o *oldServer) whyUnsupported(key, value string) string {
 		return "zkctl has only the algorithm 3; change the old servers to it first"
 	case key == "oraclePath", key == "observerMasterPort" && value != "0":
 		return o.effective[key].Note
-	case among(key, "ssl.*") && (o.TLS.Enabled || o.QuorumTLS.Enabled || o.QuorumTLS.PortUnification):
+	case among(key, "ssl.quorum.*"):
+		if o.QuorumTLS.Enabled || o.QuorumTLS.PortUnification || o.Admin.Enabled && (o.Admin.ForceHTTPS || o.Admin.PortUnification) {
+			return whyNoTLS(path.Ext(key), value)
+		}
+	case among(key, "ssl.*") && o.TLS.Enabled:
 		return whyNoTLS(path.Ext(key), value)
 	case among(key, "metricsProvider.ssl.*") && o.MetricsTLS.Enabled:
 		return whyNoTLS(path.Ext(key), value)
@@ -190,7 +197,7 @@ func (o *oldServer) whyUnsupported(key, value string) string {
 // whyNoTLS is whyUnsupported for the last part of a key of TLS.
 func whyNoTLS(part, value string) string {
 	switch {
-	case part == ".class", part == ".authProvider" && value != "x509":
+	case part == ".authProvider" && value != "x509":
 		return "zkctl cannot load Java classes, so it would check certificates in the usual way"
 	case among(part, ".crl .ocsp") && strings.EqualFold(value, "true"):
 		return "zkctl would accept revoked certificates"

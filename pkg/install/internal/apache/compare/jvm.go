@@ -39,7 +39,7 @@ func isJMXAgent(option string) bool {
 // javaFlag describes a -D option that is for Java or a library, and reports whether it is one.
 func (o *oldServer) javaFlag(l line) (Setting, bool) {
 	s := Setting{Key: l.name, Value: shown(l.name, l.value), Source: FromFlag, Fate: Meaningless, Note: onlyJVM}
-	usesDefaultStore := o.TLS.Enabled && o.TLS.TrustStore.Location == "" || o.QuorumTLS.Enabled && o.QuorumTLS.TrustStore.Location == ""
+	lost := o.unfollowed(o.Config, l.name)
 	switch {
 	case l.source != FromFlag || l.key != "":
 		return Setting{}, false
@@ -47,13 +47,9 @@ func (o *oldServer) javaFlag(l line) (Setting, bool) {
 		s.Fate, s.Note = Unsupported, noJMX
 	case among(l.name, jmxFlag+"* java.rmi.*"):
 		s.Note = "it configures JMX"
-	case among(l.name, "java.security.krb5.realm java.security.krb5.kdc"):
-		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl reads realms and KDCs only from krb5.conf"
-	case among(l.name, "javax.net.ssl.trustStore") && usesDefaultStore:
-		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl does not use Java's trust store; set ssl.trustStore.location or ssl.quorum.trustStore.location"
-	case l.name == "com.sun.net.ssl.checkRevocation" && strings.EqualFold(l.value, "true") && (o.TLS.Enabled || o.QuorumTLS.Enabled):
-		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, "zkctl would accept revoked certificates"
-	case among(l.name, "jdk.tls.* com.sun.net.ssl.* java.security.properties") && (o.TLS.Enabled || o.QuorumTLS.Enabled):
+	case lost.Name != "":
+		s.Fate, s.ClientsNotice, s.Note = Unsupported, true, lost.Problem+"; "+lost.Do
+	case among(l.name, "jdk.tls.* com.sun.net.ssl.*") && (o.TLS.Enabled || o.QuorumTLS.Enabled):
 		s.Fate, s.Note = Unsupported, "it configures Java's TLS; zkctl has ssl.enabledProtocols and ssl.ciphersuites"
 	case among(l.name, "log4j* logback.* kafka.logs.dir zookeeper.auditlog.*"):
 		s.Note = "it configures the log of the Java server"

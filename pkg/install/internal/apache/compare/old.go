@@ -29,14 +29,18 @@ type oldServer struct {
 	workingDir string
 	lines      []line
 	effective  map[string]config.Effective
+	java       map[string]string // the -D options that set no key
 }
 
 // readOld applies the rules of a release to a configuration. With an unknown version, it reads all keys of Apache ZooKeeper.
 func readOld(c Config, version string) *oldServer {
-	o := &oldServer{workingDir: c.WorkingDir}
+	o := &oldServer{workingDir: c.WorkingDir, java: make(map[string]string)}
 	o.version, _ = apache.ParseVersion(version)
 	for _, p := range c.Flags {
-		o.add(o.flag(p))
+		l := o.flag(p)
+		if o.add(l); l.key == "" {
+			o.java[l.name] = l.value
+		}
 	}
 	for _, p := range c.Properties {
 		o.add(o.property(p))
@@ -48,6 +52,17 @@ func readOld(c Config, version string) *oldServer {
 	o.parse()
 	o.applyOwnLine(c)
 	return o
+}
+
+// unfollowed returns the setting of that name if it decides about trust in a way that a server with the configuration c cannot
+// follow. Its Name is empty otherwise.
+func (o *oldServer) unfollowed(c *config.Config, name string) config.Unfollowed {
+	for _, u := range c.Unfollowed(o.java, nil) {
+		if u.Name == name {
+			return u
+		}
+	}
+	return config.Unfollowed{}
 }
 
 // add adds a line, which overrides the earlier ones with its key.

@@ -82,11 +82,7 @@ func (c comparison) settingsOf(old Config) []Difference {
 		switch {
 		case s.Fate == Kept || s.Fate == Meaningless || elsewhere(s.Key) || !s.ClientsNotice && s.Source != FromFile && s.Source != FromFlag:
 		case s.Fate == Unsupported:
-			d := warn("", "zkctl does not support %s=%s of the old server: %s", s.Key, s.Value, s.Note)
-			if protection != "" && !set {
-				d.Refuse, d.Do = true, fmt.Sprintf(`to go on without it, set "config: {%s: false}" in the inventory`, s.Key)
-			}
-			out = append(out, d)
+			out = append(out, o.unsupported(s, now))
 		case harm(s.Key) != "" && s.Value != "false":
 			harmful.add(o, s, harm(s.Key))
 		case protection != "" && !set && !protects(now, s.Key):
@@ -97,6 +93,21 @@ func (c comparison) settingsOf(old Config) []Difference {
 	}
 	const onPurpose = "; to drop one on purpose, set it to false there, or remove it from the old server's files"
 	return slices.Concat(out, harmful.describe(old, ""), open.describe(old, onPurpose), dropped.describe(old, ""))
+}
+
+// unsupported describes a setting that the new server cannot have. It is a refusal if that server would trust others.
+func (o *oldServer) unsupported(s Setting, now newServer) Difference {
+	d := warn("", "zkctl does not support %s=%s of the old server: %s", s.Key, s.Value, s.Note)
+	_, set := now.Raw[s.Key]
+	_, ofJava := o.java[s.Key]
+	switch {
+	case o.protection(s.Key) != "" && !set:
+		d.Refuse, d.Do = true, fmt.Sprintf(`to go on without it, set "config: {%s: false}" in the inventory`, s.Key)
+	case ofJava && o.unfollowed(now.Config, s.Key).Name == "": // the inventory replaces it
+	case s.Key == "ssl.authProvider", o.unfollowed(o.Config, s.Key).Name != "":
+		d.Refuse, d.Do = true, "to go on without it, remove it from the old server's files"
+	}
+	return d
 }
 
 // protects reports whether the new server has other keys for the protection that a key gave.
