@@ -69,6 +69,13 @@ func New(name string) (*Draft, error) {
 	return &Draft{File: f, target: target}, nil
 }
 
+// Masked returns a mode without the permissions that the umask forbids.
+func Masked(mode fs.FileMode) fs.FileMode {
+	umask := syscall.Umask(0o077) // it can only be read by setting it
+	syscall.Umask(umask)
+	return mode &^ fs.FileMode(umask)
+}
+
 // refused reports whether an error says that a directory entry cannot be made or replaced. The file may still be writable.
 func refused(err error) bool {
 	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EXDEV)

@@ -18,6 +18,8 @@ type Source struct {
 	mu          sync.Mutex // held by Render
 	values      map[request]value
 	noMultiRead bool // the server is older than 3.6
+	// shown has the paths of the existing znodes that each template has used.
+	shown map[*Template]map[string]bool
 }
 
 // request is what a template asks for.
@@ -69,8 +71,10 @@ func (s *Source) Render(ctx context.Context, templates []*Template) ([][]byte, e
 		}
 		var results [][]byte
 		var errs []error
+		s.shown = make(map[*Template]map[string]bool)
 		for _, t := range templates {
-			text, err := t.execute(&reader{ctx: ctx, v: v})
+			s.shown[t] = make(map[string]bool)
+			text, err := t.execute(&reader{ctx: ctx, v: v, shown: s.shown[t]})
 			results, errs = append(results, text), append(errs, err)
 		}
 		for r := range s.values {

@@ -57,6 +57,8 @@ type reader struct {
 	ctx context.Context
 	v   *view
 	run *render.Run
+	// shown collects the paths of the znodes that were found.
+	shown map[string]bool
 }
 
 // read returns what the requests ask for. Waiting for the servers does not count for the limits of the template.
@@ -64,7 +66,13 @@ func (r *reader) read(requests ...request) ([]answer, error) {
 	if slices.ContainsFunc(requests, func(q request) bool { _, known := r.v.answers[q]; return !known }) {
 		defer r.run.Pause()()
 	}
-	return r.v.read(r.ctx, requests...)
+	answers, err := r.v.read(r.ctx, requests...)
+	for i, a := range answers {
+		if a.err == nil {
+			r.shown[requests[i].path] = true
+		}
+	}
+	return answers, err
 }
 
 func (r *reader) functions() template.FuncMap {

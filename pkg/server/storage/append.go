@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/logwalk"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
 const (
@@ -96,7 +97,7 @@ func (s *Store) encode(records []Record) (int64, error) {
 // zkctl.reached that reveals a missing file.
 func (s *Store) begin(zxid int64) error {
 	path := filepath.Join(s.logDir, LogName(zxid))
-	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, disk.DataMode)
 	if err != nil {
 		return err
 	}

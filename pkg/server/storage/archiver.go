@@ -258,7 +258,7 @@ func (k *archiver) saveTail(l *LogReader, from, zxid int64) error {
 
 // writePart writes a log file with the records between two offsets of another one.
 func writePart(fsys disk.FS, path string, l *LogReader, from, to int64) error {
-	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.DataMode)
 	if err != nil {
 		return err
 	}
@@ -375,7 +375,7 @@ func copyFile(fsys disk.FS, from, to string) error {
 	if err != nil {
 		return err
 	}
-	dst, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	dst, err := fsys.OpenFile(to, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.DataMode)
 	if err != nil {
 		return err
 	}

@@ -105,14 +105,14 @@ func ReadRescue(r io.Reader) (*Rescue, error) {
 	return out, nil
 }
 
-// SaveSnapshot writes the tree to a snapshot in dir, checks it, and returns its path.
+// SaveSnapshot writes the tree to a private snapshot in dir, checks it, and returns its path.
 func (r *Rescue) SaveSnapshot(dir string) (string, error) {
 	path, partial := filepath.Join(dir, SnapshotName(r.head.Zxid)), filepath.Join(dir, partialPrefix+SnapshotName(r.head.Zxid))
-	f, err := os.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
+	f, err := createDump(partial)
 	if err != nil {
 		return "", err
 	}
-	_, err = io.Copy(f, r.snapshot)
+	_, err = io.Copy(io.NewOffsetWriter(f, 0), r.snapshot)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 		err = VerifySnapshot(partial)
 	}
@@ -157,6 +157,9 @@ func (r *Rescue) Save(o RescueOptions) (zxid int64, aside []string, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
 	snapshot, err := r.SaveSnapshot(work) // first, because the disk may be too small
+	if err == nil {
+		err = os.Chmod(snapshot, disk.DataMode)
+	}
 	if err != nil {
 		return 0, nil, err
 	}

@@ -189,13 +189,18 @@ type pacer struct {
 // writeSnapshotFile writes a snapshot, which is durable when it returns, and returns the size of
 // the file.
 func writeSnapshotFile(fsys disk.FS, path string, snap Snapshotter, digest *uint64, c Compression, p pacer) (int64, error) {
-	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, disk.DataMode)
 	if err != nil {
 		return 0, err
 	}
+	return writeSnapshotTo(f, snap, digest, c, p)
+}
+
+// writeSnapshotTo is writeSnapshotFile for an open file, which it closes.
+func writeSnapshotTo(f disk.File, snap Snapshotter, digest *uint64, c Compression, p pacer) (int64, error) {
 	out := &fileWriter{f: f, pacer: p, piece: minPiece, seen: p.syncs()}
 	packed := c.writer(out)
-	err = writeSnapshot(&sumWriter{w: packed, sum: adler32.New()}, snap, digest)
+	err := writeSnapshot(&sumWriter{w: packed, sum: adler32.New()}, snap, digest)
 	if err == nil {
 		err = packed.Close()
 	}

@@ -94,7 +94,7 @@ func CopyLog(fsys disk.FS, src, dst string, zxid int64) (size int64, err error) 
 	if end == 0 {
 		return 0, nil
 	}
-	f, err := fsys.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	f, err := fsys.OpenFile(dst, os.O_RDWR|os.O_CREATE|os.O_EXCL, disk.DataMode)
 	if err != nil {
 		return 0, fmt.Errorf("copy log: %w", err)
 	}
@@ -122,11 +122,14 @@ func (l *LogReader) copyTo(f disk.File, end int64) error {
 
 // WriteSnapshotFile writes a snapshot to a file that no Store owns. Like [Store.WriteSnapshot] it
 // writes a temporary file first, so the path has either the complete snapshot or its former
-// contents. Use a name from SnapshotFileName.
+// contents. Use a name from SnapshotFileName. The file is private.
 func WriteSnapshotFile(path string, snap Snapshotter, digest *uint64, c Compression) (size int64, err error) {
 	fsys := disk.OS{}
 	aside := filepath.Join(filepath.Dir(path), partialPrefix+filepath.Base(path))
-	size, err = writeSnapshotFile(fsys, aside, snap, digest, c, pacer{check: func() error { return nil }, syncs: func() int64 { return 0 }})
+	f, err := createDump(aside)
+	if err == nil {
+		size, err = writeSnapshotTo(f, snap, digest, c, pacer{check: func() error { return nil }, syncs: func() int64 { return 0 }})
+	}
 	if err == nil {
 		err = fsys.Rename(aside, path)
 	}
@@ -135,6 +138,24 @@ func WriteSnapshotFile(path string, snap Snapshotter, digest *uint64, c Compress
 		return 0, fmt.Errorf("write snapshot %s: %w", path, err)
 	}
 	return size, fsys.SyncDir(filepath.Dir(path))
+}
+
+// createDump creates a file that only this user can read, or in a data directory only its server. What has the name
+// already may belong to somebody else, so it is never written to.
+func createDump(path string) (disk.File, error) {
+	_ = os.Remove(path) // if it stays, the creation fails
+	return disk.CreateDump(path, ofServer(filepath.Dir(path)))
+}
+
+// ofServer reports whether a directory is a version-2, or the data directory with one.
+func ofServer(dir string) bool {
+	info, err := os.Stat(dir)
+	if err != nil || info.Mode()&os.ModeSticky != 0 { // everybody can put a version-2 into /tmp
+		return false
+	}
+	_, missing := os.Stat(filepath.Join(dir, VersionDir))
+	beside, _ := os.Stat(dir + "/../" + VersionDir) // dir may be "." or a link
+	return missing == nil || filepath.Base(dir) == VersionDir || beside != nil && os.SameFile(info, beside)
 }
 
 // SnapshotFileName returns the name of a snapshot with that compression.

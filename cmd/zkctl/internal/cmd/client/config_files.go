@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/internal/userfile"
+	"github.com/zkctl/zkctl/pkg/configfile"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -29,8 +31,21 @@ type newFile struct {
 	*userfile.Draft
 }
 
+// newMode returns the mode for a file that does not exist yet.
+func (o *configRenderOptions) newMode(ctx context.Context, source *configfile.Source, f renderedFile) (fs.FileMode, error) {
+	if o.mode != 0 {
+		return o.mode, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.client.Targets.Timeout)
+	defer cancel()
+	if public, err := source.Public(ctx, f.template); err != nil || !public {
+		return userfile.Masked(0o600), err
+	}
+	return userfile.Masked(0o644), nil
+}
+
 // update writes the files whose text has changed, if the check succeeds for all of them.
-func (o *configRenderOptions) update(ctx context.Context, texts [][]byte) error {
+func (o *configRenderOptions) update(ctx context.Context, source *configfile.Source, texts [][]byte) error {
 	var changed []newFile
 	for i, f := range o.files {
 		if f.name == "-" {
@@ -40,6 +55,11 @@ func (o *configRenderOptions) update(ctx context.Context, texts [][]byte) error 
 			continue
 		}
 		same, mode, err := hasText(f.name, texts[i])
+		if errors.Is(err, fs.ErrNotExist) {
+			if mode, err = o.newMode(ctx, source, f); err != nil {
+				return target.ClientStatus(ctx, &problem.Problem{Op: "choose the mode of " + f.name, Err: err, Do: "try again, or name it with --mode"})
+			}
+		}
 		if err != nil {
 			return &problem.Problem{Op: "compare " + f.name, Err: err}
 		}
@@ -104,12 +124,10 @@ func checkTargets(files []renderedFile) error {
 	return nil
 }
 
-// hasText reports whether a file has this text, and returns its mode or that for a new one.
+// hasText reports whether a file has this text, and returns its mode.
 func hasText(name string, text []byte) (bool, fs.FileMode, error) {
 	info, err := os.Stat(name)
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return false, 0o644, nil
 	case err != nil:
 		return false, 0, err
 	case info.IsDir():

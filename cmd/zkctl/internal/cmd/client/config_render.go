@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"io/fs"
+	"strconv"
 	"strings"
 	"time"
 
@@ -25,6 +27,7 @@ type configRenderOptions struct {
 	once   bool
 	check  string
 	settle time.Duration
+	mode   fs.FileMode // of new files; 0 without --mode
 
 	files  []renderedFile
 	reload []string // the command after --
@@ -48,6 +51,13 @@ func configRenderCommand(env cmdutil.Environment) *cli.Command {
 			&cli.BoolFlag{Name: "once", Usage: "write the files once, and end", Destination: &o.once},
 			&cli.StringFlag{Name: "check", Usage: "`COMMAND` shell command that tests a new file, $NEW", Destination: &o.check},
 			&cli.DurationFlag{Name: "settle", Usage: "`TIME` wait this long for more changes", Value: 200 * time.Millisecond, Destination: &o.settle},
+			&cli.StringFlag{Name: "mode", Usage: "`MODE` permissions of new files, such as 640", Action: func(_ *cli.Context, text string) error {
+				mode, err := strconv.ParseUint(text, 8, 9)
+				if o.mode = fs.FileMode(mode); err != nil || mode == 0 {
+					return cmdutil.Usagef("--mode %s: write three octal digits that let somebody read the file, such as 640", shellquote.Word(text))
+				}
+				return nil
+			}},
 		}, o.client.Flags()...),
 		Action: func(c *cli.Context) error {
 			o.reload = cmdutil.CommandOf(c.Context)
@@ -169,7 +179,7 @@ func (o *configRenderOptions) round(ctx context.Context, c *client.Client, sourc
 	if err != nil {
 		return target.ClientStatus(ctx, err)
 	}
-	if err := o.update(ctx, texts); err != nil {
+	if err := o.update(ctx, source, texts); err != nil {
 		return err
 	}
 	return o.reloadIfDue(ctx)

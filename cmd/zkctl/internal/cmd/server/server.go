@@ -225,7 +225,7 @@ func (o *serverOptions) start(c *cli.Context) error {
 	if err := os.MkdirAll(filepath.Dir(o.logFile), 0o755); err != nil {
 		return err
 	}
-	out, err := os.OpenFile(o.logFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o644)
+	out, err := os.OpenFile(o.logFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640) // messages and audit lines have paths
 	if err != nil {
 		return fmt.Errorf("log file: %w", err)
 	}

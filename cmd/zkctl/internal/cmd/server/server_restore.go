@@ -126,6 +126,9 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 		}
 		return epoch.FirstZxid(next), err
 	})
+	if err == nil {
+		err = os.Chmod(snapshot, disk.DataMode) // the server may reach its directory through the group
+	}
 	if err != nil {
 		return nil, err
 	}
