@@ -112,9 +112,6 @@ func runImport(ctx context.Context, s *command.Session, a command.Args) error {
 			return err
 		}
 	}
-	if err := plan.chooseACLs(ctx, s.Client); err != nil {
-		return err
-	}
 	return plan.apply(ctx, s)
 }
 
@@ -273,6 +270,9 @@ type imported struct {
 }
 
 func (p *importPlan) apply(ctx context.Context, s *command.Session) error {
+	if err := p.chooseACLs(ctx, s.Client); err != nil {
+		return err
+	}
 	w := &writer{c: s.Client, seen: newProgress(s.Err, "written"), counters: p.counters, raises: p.raises}
 	var err error
 	for _, c := range slices.Concat(p.write, p.remove) {

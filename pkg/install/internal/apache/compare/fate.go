@@ -182,16 +182,18 @@ func (o *oldServer) whyUnsupported(key, value string) string {
 		return "zkctl has only the algorithm 3; change the old servers to it first"
 	case key == "oraclePath", key == "observerMasterPort" && value != "0":
 		return o.effective[key].Note
-	case among(key, "ssl.quorum.*"):
-		if o.QuorumTLS.Enabled || o.QuorumTLS.PortUnification || o.Admin.Enabled && (o.Admin.ForceHTTPS || o.Admin.PortUnification) {
-			return whyNoTLS(path.Ext(key), value)
-		}
-	case among(key, "ssl.*") && o.TLS.Enabled:
-		return whyNoTLS(path.Ext(key), value)
-	case among(key, "metricsProvider.ssl.*") && o.MetricsTLS.Enabled:
+	case o.usesTLSOf(key):
 		return whyNoTLS(path.Ext(key), value)
 	}
 	return ""
+}
+
+// usesTLSOf reports whether a key belongs to a kind of TLS that is on.
+func (o *oldServer) usesTLSOf(key string) bool {
+	if among(key, "ssl.quorum.*") {
+		return o.QuorumTLS.Enabled || o.QuorumTLS.PortUnification || o.Admin.Enabled && (o.Admin.ForceHTTPS || o.Admin.PortUnification)
+	}
+	return among(key, "ssl.*") && o.TLS.Enabled || among(key, "metricsProvider.ssl.*") && o.MetricsTLS.Enabled
 }
 
 // whyNoTLS is whyUnsupported for the last part of a key of TLS.
