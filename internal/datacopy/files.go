@@ -66,7 +66,7 @@ func (c copier) open(path string) (*pacedFile, error) {
 		if f, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
 			return err
 		}
-		return errors.Join(f.Chown(c.uid, c.gid), f.Chmod(0o644))
+		return errors.Join(f.Chown(c.uid, c.gid), f.Chmod(0o640))
 	})
 	if err != nil {
 		_ = f.Close() // it may be nil

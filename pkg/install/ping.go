@@ -66,6 +66,20 @@ func (p Ping) Run(ctx context.Context, address string) (PingTimes, error) {
 	return t, err
 }
 
+// create creates the znode with the ACL of its parent. Nobody else needs it, so the client's own login will do as well.
+func (p Ping) create(ctx context.Context, c *client.Client) (string, error) {
+	path, mode := strings.TrimSuffix(p.Parent, "/")+"/zkctl-ping-", client.Ephemeral|client.Sequential
+	node, err := c.Create(ctx, path, nil, mode, client.Inherit(client.PermRead|client.PermWrite))
+	if !errors.As(err, new(*client.InheritError)) {
+		return node, err
+	}
+	node, own := c.Create(ctx, path, nil, mode, client.WithACL(client.CreatorACL()...))
+	if errors.Is(own, client.ErrInvalidACL) { // there is no login
+		return "", err
+	}
+	return node, own
+}
+
 func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t PingTimes, err error) {
 	start := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, p.Timeout)
@@ -91,7 +105,7 @@ func (p Ping) run(ctx context.Context, address string, sasl *client.SASL) (t Pin
 	}
 	var node string
 	err = live.Request(ctx, p.Timeout, func(ctx context.Context) (err error) {
-		node, err = c.Create(ctx, strings.TrimSuffix(p.Parent, "/")+"/zkctl-ping-", nil, client.Ephemeral|client.Sequential)
+		node, err = p.create(ctx, c)
 		return err
 	})
 	if err != nil {

@@ -30,9 +30,6 @@ func (s *Server) loadPeerSecurity() (err error) {
 	if !c.Enabled && !c.PortUnification {
 		return nil
 	}
-	if c.ContextSupplierClass != "" {
-		return errors.New("TLS between servers: ssl.quorum.context.supplier.class names a Java class, and there is none here: name files with ssl.quorum.keyStore.* and ssl.quorum.trustStore.*")
-	}
 	if s.quorumKeys, err = tlsconf.New(tlsconf.Options{Prefix: "ssl.quorum.", TLS: c, Logger: s.log, LookupAddr: names.Of}); err != nil {
 		return fmt.Errorf("TLS between servers: %w", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -73,10 +72,7 @@ func (l *Ledger) write(ctx context.Context, s *health.Survey, servers []string, 
 	case l.version >= 0:
 		_, err = l.client.Set(ctx, reservedPath, data, l.version)
 	case length > 0:
-		var acl []client.ACL
-		if acl, _, err = l.client.ACL(ctx, path.Dir(reservedPath)); err == nil {
-			_, err = l.client.Create(ctx, reservedPath, data, client.WithACL(acl...))
-		}
+		_, err = l.client.Create(ctx, reservedPath, data, client.Inherit(client.PermRead|client.PermWrite))
 	}
 	if errors.Is(err, client.ErrBadVersion) || errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode) {
 		return errOvertaken
