@@ -24,10 +24,14 @@ const (
 type CreateOption interface{ apply(*newNode) }
 
 type newNode struct {
-	mode Mode
-	ttl  time.Duration
-	acl  []ACL
+	inheritance
+	ttl time.Duration
+	acl []ACL
+}
 
+// inheritance is what the choice of a new znode's ACL depends on. It has no slice, so that an [Op] is comparable.
+type inheritance struct {
+	mode   Mode
 	hasACL bool  // acl is that of WithACL
 	needs  int32 // see Inherit
 }
@@ -159,7 +163,7 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, options .
 	if err != nil {
 		return "", wrap("create", path, err)
 	}
-	ops, done, err := c.chooseACLs(ctx, []Op{{path: path, body: req, node: n}})
+	ops, done, err := c.chooseACLs(ctx, []Op{{path: path, body: req, node: n.inheritance}})
 	if e, ok := errors.AsType[*Error](err); ok && e.Op == "create" {
 		return "", err
 	} else if err != nil {

@@ -31,7 +31,12 @@ func (e *InheritError) Unwrap() error { return ErrNoAuth }
 // permits everything to everyone, that is [WorldACL]. If the client would lack some of a znode's Needs, its logins get them in
 // addition. Where neither is possible, the error is an [InheritError]. A parent that is missing is [ErrNoNode].
 func (c *Client) InheritACLs(ctx context.Context, znodes []NewZnode) error {
-	parents := c.askParents(znodes)
+	synced, parents := c.askParents(znodes)
+	if synced != nil { // a server that refuses the client says so only in its first answer
+		if _, err := c.await(ctx, synced); err != nil {
+			return wrap("create", znodes[0].Path, err)
+		}
+	}
 	h := heir{c: c, ids: c.logins()}
 	known := make(map[string][]ACL)
 	for i := range znodes {
@@ -56,8 +61,8 @@ func (c *Client) InheritACLs(ctx context.Context, znodes []NewZnode) error {
 	return nil
 }
 
-// askParents asks for the ACLs of the parents that are not in the list, all in one round trip.
-func (c *Client) askParents(znodes []NewZnode) map[string]*call {
+// askParents asks for the ACLs of the parents that are not in the list, all in one round trip. synced is nil if there are none.
+func (c *Client) askParents(znodes []NewZnode) (synced *call, calls map[string]*call) {
 	send := func(op proto.Op, path string) *call {
 		r := newCall(op, 4+len(path))
 		r.frame = jute.AppendString(r.frame, path)
@@ -69,13 +74,13 @@ func (c *Client) askParents(znodes []NewZnode) map[string]*call {
 		full := c.full(z.Path)
 		if parent := zpath.Parent(full); !z.HasACL && !listed[parent] && calls[parent] == nil {
 			if len(calls) == 0 {
-				send(proto.OpSync, parent) // another client may just have created or protected it, through another server
+				synced = send(proto.OpSync, parent) // another client may just have created or protected it, through another server
 			}
 			calls[parent] = send(proto.OpGetACL, parent)
 		}
 		listed[full] = listed[full] || !z.sequential
 	}
-	return calls
+	return synced, calls
 }
 
 // firstObstacle returns the servers' own reason against a new znode in place of an [InheritError], if they have one. It sends a

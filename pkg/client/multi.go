@@ -14,7 +14,7 @@ type Op struct {
 	op         proto.Op
 	body       any
 	read       bool
-	node       newNode // of a create
+	node       inheritance // of a create
 	err        error
 }
 
@@ -22,7 +22,7 @@ type Op struct {
 func CreateOp(path string, data []byte, options ...CreateOption) Op {
 	n := newNodeOf(options)
 	op, req, err := createRequest(data, n)
-	return Op{name: "create", path: path, op: op, body: req, node: n, err: err}
+	return Op{name: "create", path: path, op: op, body: req, node: n.inheritance, err: err}
 }
 
 // SetOp replaces the data of a znode, as [Client.Set].

@@ -10,6 +10,7 @@ import (
 // A plan says when clients have to wait, and what the ensemble survives less afterwards.
 func TestRisks(t *testing.T) {
 	const onlyTwo = "only zk1 and zk2 can vote during this change: clients wait for a moment at each restart"
+	const newPassword = "the password of the servers changes"
 	for _, tc := range []struct {
 		name         string
 		from, to     int
@@ -19,10 +20,10 @@ func TestRisks(t *testing.T) {
 	}{
 		{"nothing changes", 3, 3, false, false, nil},
 		{"a rolling change", 3, 3, true, false, nil},
-		{"one of three leaves", 3, 2, false, false, []string{onlyTwo, "afterwards, both zk1 and zk2 must run: the ensemble does not survive the failure of a server"}},
+		{"one of three leaves", 3, 2, false, false, []string{onlyTwo, "afterwards, both zk1 and zk2 must run: the ensemble does not survive the failure of a server", newPassword}},
 		{"two servers restart", 2, 2, true, false, []string{onlyTwo}},
 		{"two of five leave", 5, 3, false, false, []string{"only zk1, zk2 and zk3 can vote during this change: clients wait for a moment at each restart",
-			"afterwards, the ensemble survives the failure of 1 of its servers instead of 2"}},
+			"afterwards, the ensemble survives the failure of 1 of its servers instead of 2", newPassword}},
 		{"one of four becomes an observer", 4, 4, false, true, nil},
 		{"one of three becomes an observer", 3, 3, false, true, []string{onlyTwo, "afterwards, both zk1 and zk2 must run: the ensemble does not survive the failure of a server"}},
 	} {

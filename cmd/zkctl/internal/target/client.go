@@ -52,7 +52,7 @@ func (o *AuthFlags) Client(targets Flags) *ClientFlags {
 // CreatorFlags returns the flags of a command that creates znodes.
 func (f *ClientFlags) CreatorFlags() []cli.Flag {
 	return append(f.Flags(), &cli.StringFlag{
-		Name: "acl", Usage: "`ACL` ACL of new znodes (sasl:app:cdrwa) in place of the parent's",
+		Name: "acl", Usage: "`ACL` ACL of new znodes, such as sasl:app:cdrwa",
 		Action: func(_ *cli.Context, text string) (err error) {
 			if f.acls, err = acl.NewPolicy(text); err != nil {
 				return cmdutil.Usagef("--acl: %w", err)
