@@ -195,9 +195,9 @@ func (p *Peer) screen(in Packet) error {
 	}
 	if !in.Elsewhere {
 		p.learn(in)
-	}
-	if !in.Elsewhere && p.isListed(in.From, in.Sender) {
-		p.ids.listed[in.From] = p.ids.now
+		if p.isListed(in.From, in.Sender) {
+			p.ids.listed[in.From] = p.ids.now
+		}
 	}
 	var why string
 	switch {

@@ -50,13 +50,12 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 	}
 	var servers []authplan.Server
 	for _, v := range es.Hosts.Servers {
-		h, f, rec := es.Found[v.Name], a.Found[v.Name], es.Records[v.Name]
-		if es.Hosts.Fail(a.checkWay(v, f, h.Runs && len(es.Hosts.Servers) > 1)) {
+		f := a.Found[v.Name]
+		if es.Hosts.Fail(a.checkWay(v, f, es.Found[v.Name].Runs && len(es.Hosts.Servers) > 1)) {
 			return nil
 		}
 		a.WasOpen = a.WasOpen || es.Serving[v.Name] && f.Setup.Servers.Level < authplan.Required
-		servers = append(servers, authplan.Server{Name: v.Name, Chosen: es.Hosts.Chosen(v), Known: h.Conf.File != "" && f.Readable, Setup: f.Setup,
-			Outside: h.Runs && len(es.Serving) > 0 && !es.Serving[v.Name], Runs: h.Runs, Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)})
+		servers = append(servers, a.stateOf(es, v))
 	}
 	if es.Hosts.Fail(a.findStrangers(es)) {
 		return nil
@@ -72,6 +71,14 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 		}
 	}
 	return a
+}
+
+// stateOf returns what the choice of stages needs to know of a server.
+func (a *Logins) stateOf(es *Ensemble, v inventory.Server) authplan.Server {
+	h, f, rec := es.Found[v.Name], a.Found[v.Name], es.Records[v.Name]
+	return authplan.Server{Name: v.Name, Chosen: es.Hosts.Chosen(v), Known: h.Conf.File != "" && f.Readable, Setup: f.Setup,
+		Runs: h.Runs, Outside: h.Runs && len(es.Serving) > 0 && !es.Serving[v.Name],
+		Pending: f.Edited || rec.Started != nil && rec.Auth != spec.AuthMark(h.Conf.Settings), Offers: f.Clients.Offers(a.Clients)}
 }
 
 // readAuthPlan returns a plan with the logins that the hosts have, and those that they should have.

@@ -139,7 +139,7 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 	}
 	_, noFiles := spec.ClientTLS(in.Hosts.Servers[at])
 	how := spec.Mode{Repairs: noFiles != nil || in.Hosts.Try(func() { in.Hosts.Secrets(nil, nil) }) != nil}
-	how.NewPassword = in.State.HasGeneratedPassword() && (!leaves.Reached || stopSick != nil)
+	how.NewPassword = keepsPassword(in, leaves, stopSick)
 	votes := false // the others need its vote until they have restarted
 	if leaves.Role != inventory.Observer {
 		others := slices.Delete(slices.Clone(facts), at, at+1)
@@ -166,6 +166,11 @@ func Remove(in plan.Inputs, name string, after *inventory.Inventory) (Operation,
 		o.Stages = append(stopSick, install)
 	}
 	return o, nil
+}
+
+// keepsPassword reports whether a host leaves with its copy of a generated password, because nothing can be deleted there.
+func keepsPassword(in plan.Inputs, leaves safety.Server, stopSick []Stage) bool {
+	return in.State.HasGeneratedPassword() && (!leaves.Reached || stopSick != nil)
 }
 
 // handOver returns the stage in which a server that leaves gives up the lead, if it has that. A server with the new member list
@@ -226,7 +231,7 @@ func (o *Operation) move(in plan.Inputs, at int, is inventory.Server) {
 	inv.Hosts = slices.Clone(inv.Hosts)
 	inv.Hosts[at].ID = serverid.AtNewAddress(in.State.Claims, in.Hosts.Servers[at], is)
 	o.Inventory, o.Joins, o.moves, o.Reconfig = &inv, is.Name, true, slices.ContainsFunc(in.Hosts.Servers, spec.Reconfigures)
-	how := spec.Mode{Repairs: true, NewPassword: in.State.HasGeneratedPassword() && (!f.Reached || o.Stages != nil)}
+	how := spec.Mode{Repairs: true, NewPassword: keepsPassword(in, f, o.Stages)}
 	switch {
 	case o.Stages != nil: // the host is sick
 	case f.Reached:
