@@ -248,10 +248,10 @@ func TestKerberosFromInventory(t *testing.T) {
 		t.Errorf("files with a password: %s", got)
 	}
 	k.Stop()
-	rewrite("")
+	rewrite("auth: {servers: {open: true}}\n")
 	says(t, d.run(0, "install --yes --revert").Stdout, "step 3 of 3: remove them")
 	if _, err := os.Stat(d.path(1, "conf/managed-auth")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("without auth, the directory is left: %v", err)
+		t.Errorf("without logins, the directory is left: %v", err)
 	}
 	says(t, d.run(0, "install").Stdout, "nothing to do")
 }

@@ -37,7 +37,11 @@ func TestMigrateDebian(t *testing.T) {
 	j.goBack()
 
 	j.migrate()
+	admitted := j.AdmitsStranger(t.Context(), j.Servers[0])
 	j.change("migrate --finish --yes", ownServer)
+	if still := j.AdmitsStranger(t.Context(), j.Servers[0]); !admitted || still {
+		t.Errorf("a stranger could join before the finish: %v, and after it: %v", admitted, still)
+	}
 	j.everywhere(`. /etc/profile.d/zkctl.sh; test -z "$ZOOCFGDIR$ZOOCFG"; zkctl server status # Apache's scripts must not find zkctl's data`)
 	j.everywhere(`/var/lib/dpkg/info/zookeeperd.postinst configure 3.4 # as in an upgrade
 apt-get -y remove zookeeper zookeeperd

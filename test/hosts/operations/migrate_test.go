@@ -39,7 +39,7 @@ func migrations() []operation {
 		{name: "migrate and give up", run: always(forward), instead: back, engine: apache, elects: 2},
 		{name: "go back", prepare: migrate, run: always(back), engine: apache, elects: 1},
 		{name: "go back and give up", prepare: migrate, run: always(back), instead: forward, engine: own, elects: 2},
-		{name: "finish the migration", prepare: migrate, run: always(finish), after: finished, engine: own, elects: 1},
+		{name: "finish the migration", prepare: migrate, run: always(finish), after: finished, engine: own, elects: 3}, // the stages of the password
 	}
 }
 
