@@ -251,3 +251,16 @@ func TestLearnersSyncsEndWithTheTerm(t *testing.T) {
 		t.Errorf("reply to %d", r.Xid)
 	}
 }
+
+// A term can end while another goroutine is in the middle of closing a connection. The server then applies transactions that may
+// never be committed, and the client must not hear of them.
+func TestNoEventWhileConnectionCloses(t *testing.T) {
+	f := leader(t, nil)
+	c, writer := f.connect(), f.connect()
+	c.do(proto.OpExists, watched("/a", true))
+	c.c.closed.Store(true) // the first step of Close
+	defer c.c.closed.Store(false)
+	writer.must(proto.OpCreate, create("/a", 0))
+	writer.must(proto.OpSetData, setData("/a", "", -1))
+	c.none()
+}

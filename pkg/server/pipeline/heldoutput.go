@@ -23,8 +23,12 @@ type heldOutput struct {
 // frameOverhead is about the memory that a held frame needs besides its bytes.
 const frameOverhead = 32
 
-// frame queues one frame for the client, like [Output.Frame].
+// frame queues one frame for the client, like [Output.Frame]. It drops the frame once Close has begun: the end of a term does not
+// wait for another goroutine's Close, and the tree may then get transactions that are never committed.
 func (c *Conn) frame(f func([]byte) []byte) {
+	if c.closed.Load() {
+		return
+	}
 	h := c.held.Load()
 	if h == nil {
 		c.out.Frame(f)
