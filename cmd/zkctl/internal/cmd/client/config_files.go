@@ -31,7 +31,7 @@ type newFile struct {
 	*userfile.Draft
 }
 
-// newMode returns the mode for a file that does not exist yet.
+// newMode returns the mode for a file that this run creates, or has created.
 func (o *configRenderOptions) newMode(ctx context.Context, source *configfile.Source, f renderedFile) (fs.FileMode, error) {
 	if o.mode != 0 {
 		return o.mode, nil
@@ -55,10 +55,11 @@ func (o *configRenderOptions) update(ctx context.Context, source *configfile.Sou
 			continue
 		}
 		same, mode, err := hasText(f.name, texts[i])
-		if errors.Is(err, fs.ErrNotExist) {
+		if errors.Is(err, fs.ErrNotExist) || err == nil && !same && f.chosen == mode { // a later text may show a protected znode
 			if mode, err = o.newMode(ctx, source, f); err != nil {
 				return target.ClientStatus(ctx, &problem.Problem{Op: "choose the mode of " + f.name, Err: err, Do: "try again, or name it with --mode"})
 			}
+			o.files[i].chosen = mode
 		}
 		if err != nil {
 			return &problem.Problem{Op: "compare " + f.name, Err: err}

@@ -38,8 +38,9 @@ type configRenderOptions struct {
 // renderedFile is a file and its template.
 type renderedFile struct {
 	template *configfile.Template
-	from     string // the file of the template
-	name     string // "-" is standard output
+	from     string      // the file of the template
+	name     string      // "-" is standard output
+	chosen   fs.FileMode // the mode that this run has given it; 0 for a file from before
 }
 
 func configRenderCommand(env cmdutil.Environment) *cli.Command {
@@ -101,7 +102,7 @@ func parseRendered(arg string) (f renderedFile, err error) {
 	if err != nil {
 		return f, &problem.Problem{Err: err, Do: "fix the template; zkctl config render --help lists the functions"}
 	}
-	return renderedFile{t, from, to}, nil
+	return renderedFile{template: t, from: from, name: to}, nil
 }
 
 // run keeps the files up to date. It opens another session when one has expired.
