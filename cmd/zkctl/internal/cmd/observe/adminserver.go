@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"slices"
 	"strconv"
@@ -152,6 +153,9 @@ func (o *usageOptions) adminOf(ctx context.Context, name string) (adminWay, erro
 		return a, err
 	}
 	found, err := findAdmin(ctx, host, *t.Server)
+	if err != nil && errors.Is(a.noToken, fs.ErrPermission) { // this account cannot see the server's process either
+		return a, &problem.Problem{Op: "read its token", Err: a.noToken}
+	}
 	scheme := "http://"
 	if found.ForceHTTPS {
 		scheme = "https://"
