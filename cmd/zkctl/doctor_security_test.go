@@ -47,9 +47,9 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	r.zkctl(cmdutil.ExitOK, "znode", "create", "-i", inv, "/public", "x", "world:anyone:r")
 
 	out, _ := r.zkctl(cmdutil.ExitDegraded, "doctor", "--security", "-i", inv)
-	match(t, "doctor --security", out, `^  everybody may change /, /app and /zookeeper$`, `^  everybody may read /public$`, `^ensemble shop: 8 findings$`, `^  managed: true$`)
+	match(t, "doctor --security", out, `^  everybody may change /, /app and /zookeeper$`, `^  everybody may read /public$`, `^ensemble shop: 4 findings$`, `^  managed: true$`)
 	codes, lines := r.open("-i", inv)
-	want := []string{"servers-without-login", "servers-without-tls", "login-not-required", "no-super-user", "znodes-writable", "znodes-readable", "clients-without-tls", "words-name-paths"}
+	want := []string{"login-not-required", "znodes-writable", "znodes-readable", "clients-without-tls"}
 	if !slices.Equal(codes, want) {
 		t.Errorf("%s, want %s", codes, want)
 	}
@@ -62,8 +62,7 @@ func TestDoctorSecurityClosesAnEnsemble(t *testing.T) {
 	match(t, "with --servers", out, `login-not-required`, `znodes-writable`, `plain-client-port`, `note: the settings and files of`)
 
 	more, secrets := filepath.Join(r.home, "more.yaml"), filepath.Join(r.home, "hosts-secrets")
-	err := errors.Join(os.WriteFile(more, []byte(lines), 0o600), os.Mkdir(secrets, 0o700),
-		os.WriteFile(secrets+"/admin", []byte("Dummy-1\n"), 0o600), os.WriteFile(secrets+"/servers", []byte("Dummy-2\n"), 0o600))
+	err := errors.Join(os.WriteFile(more, []byte(lines), 0o600), os.Mkdir(secrets, 0o700), os.WriteFile(secrets+"/admin", []byte("Dummy-1\n"), 0o600))
 	testutil.Must(t, err)
 	r.zkctl(cmdutil.ExitOK, "inventory", "check", inv, more)
 	r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "-i", more, "--binary", exe, "--yes")

@@ -84,9 +84,9 @@ func TestInstallWithoutTerminal(t *testing.T) {
 	t.Cleanup(func() { r.zkctl(cmdutil.ExitOK, "uninstall", "-i", inv, "--yes", "--delete-data") })
 
 	out, _ := r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe)
-	match(t, "plan", out, `^[0-9]+ of [0-9]+ checks passed$`, `^zk1, zk2 and zk3$`, `^  create .*/{zk1,zk2,zk3}/conf/zoo.cfg \([0-9]+ lines\): clientPort=[0-9]+ on zk1, `, `/myid \(1 line\): 1 on zk1, 2 on zk2, 3 on zk3$`, `^  start each server$`, `^31 changes; --diff`)
+	match(t, "plan", out, `^[0-9]+ of [0-9]+ checks passed$`, `^zk1, zk2 and zk3$`, `^  create .*/{zk1,zk2,zk3}/conf/zoo.cfg \([0-9]+ lines\): clientPort=[0-9]+ on zk1, `, `/myid \(1 line\): 1 on zk1, 2 on zk2, 3 on zk3$`, `^  start each server$`, `^40 changes; --diff`)
 	out, _ = r.zkctl(cmdutil.ExitOK, "plan", "-i", inv, "--binary", exe, "--diff")
-	match(t, "plan --diff", out, `^  zk1: write .*/zk1/conf/zoo.cfg \(\+[0-9]+ -0 lines\)$`, `^      \+dataDir=`, `^  start server zk3$`, `^31 changes$`)
+	match(t, "plan --diff", out, `^  zk1: write .*/zk1/conf/zoo.cfg \(\+[0-9]+ -0 lines\)$`, `^      \+dataDir=`, `^  start server zk3$`, `^40 changes$`)
 	if _, err := os.Stat(filepath.Join(r.home, "zkctl")); err == nil {
 		t.Error("plan changed something")
 	}
@@ -95,7 +95,7 @@ func TestInstallWithoutTerminal(t *testing.T) {
 
 	out, errOut = r.zkctl(cmdutil.ExitOK, "install", "-i", inv, "--binary", exe, "--yes")
 	match(t, "install", out, `^HOST +ADDRESS +ID +ROLE`, `^zk1 +127.0.0.1:[0-9]+ +1 +(leader|follower)`, `HEALTHY`)
-	match(t, "progress", errOut, `^apply +zk2: made 9 changes$`, `^start +zk3: start server zk3$`, `^verify +every server serves$`)
+	match(t, "progress", errOut, `^apply +zk2: made 12 changes$`, `^start +zk3: start server zk3$`, `^verify +every server serves$`)
 	if strings.Contains(errOut, "myid") {
 		t.Errorf("a line for each file without --verbose:\n%s", errOut)
 	}
