@@ -114,7 +114,7 @@ func TestServerLoginsOfAnInstalledEnsemble(t *testing.T) {
 		t.Errorf("with a password in the inventory, the hosts have %q and %v", got, f["zk1"].files[guard])
 	}
 	apply("")
-	if got := sharedPassword(t, f); got != "the password of the inventory" || f["zk1"].files[guard] == nil {
+	if got := sharedPassword(t, f); got == "the password of the inventory" || f["zk1"].files[guard] == nil {
 		t.Errorf("without the key, the hosts have %q and %v", got, f["zk1"].files[guard])
 	}
 	apply(open)
@@ -130,6 +130,25 @@ func TestServerLoginsOfAnInstalledEnsemble(t *testing.T) {
 	must(t, c.Close())
 	apply("")
 	sharedPassword(t, f)
+}
+
+func TestPasswordIsNotLostByAccident(t *testing.T) {
+	f := runFakes(t, 3)
+	mustFail(t, errOf(f.session(t, withKeys(t, 3, "config: {quorum.auth.enableSasl: true}"), nil).Plan(t.Context())), "would remove the password")
+
+	password := sharedPassword(t, f)
+	lose := func(names ...string) {
+		for _, name := range names {
+			must(t, f[name].RemoveAll(t.Context(), "/etc/zkctl/managed-auth"))
+		}
+	}
+	lose("zk1", "zk2")
+	applyAll(t, f.session(t, f.inventory(t, 3), nil))
+	if sharedPassword(t, f) != password {
+		t.Error("the password of the last host was not used")
+	}
+	lose("zk1", "zk2", "zk3")
+	mustFail(t, errOf(f.session(t, f.inventory(t, 3), nil).Plan(t.Context())), "no host has zoo.cfg and the JAAS file")
 }
 
 func TestDefaultsOfZooCfg(t *testing.T) {

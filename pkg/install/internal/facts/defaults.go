@@ -1,8 +1,10 @@
 package facts
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/apache/migrate"
@@ -10,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
 	"github.com/zkctl/zkctl/pkg/server/config"
 )
@@ -44,9 +47,24 @@ func (es *Ensemble) wantsPassword() bool { return es.leavesServerLogins() && !es
 
 // HasGeneratedPassword reports whether a host has logins between the servers that no inventory names.
 func (es *Ensemble) HasGeneratedPassword() bool {
-	return es.leavesServerLogins() && !es.Migrations.Open && slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
+	return es.leavesServerLogins() && !es.Migrations.Open && es.managesServerLogins()
+}
+
+// managesServerLogins reports whether zkctl has set up logins between the servers on a host.
+func (es *Ensemble) managesServerLogins() bool {
+	return slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool {
 		return authplan.Managed(es.Found[v.Name].Conf.Settings).Is("quorum.auth.enableSasl", "true")
 	})
+}
+
+// checkOwnLogins refuses to remove the servers' logins because of a setting that only means to adjust them.
+func (es *Ensemble) checkOwnLogins() error {
+	v := lists.First(es.Hosts.Servers, inventory.Server.OwnServerLogins)
+	if v.Name == "" || v.Auth.Servers.IsOpen() || !es.managesServerLogins() {
+		return nil
+	}
+	return &problem.Problem{Op: "change the logins of", On: v.Name, Err: errors.New("a key quorum.auth.* under config would remove the password of the servers"),
+		Do: "remove that key; to set these logins up yourself, first install auth.servers.open: true without it"}
 }
 
 // keepsClientLogins reports whether the operator has a JAAS file for the clients, and none for the servers.
@@ -61,13 +79,33 @@ func (a *Logins) generate(es *Ensemble, how spec.Mode, ensembleID string) {
 		return
 	}
 	login := authplan.Login{User: authplan.ServerUser}
-	if !how.NewPassword && (!how.NewDefaults || !es.dropsHost()) {
+	if !how.NewPassword && (!how.NewDefaults || !es.dropsHost() && es.isGuarded()) {
 		login.Password = a.installedPassword(es, ensembleID)
 	}
 	if login.Password == "" {
+		es.Hosts.Fail(a.checkKnown(es))
 		login.Password = es.Hosts.NewPassword()
 	}
 	a.Goal.Servers = authplan.Peering{Level: authplan.Required, Uses: login}
+}
+
+// isGuarded reports whether the hosts' password was generated. Otherwise an inventory has named it, and it exists elsewhere too.
+func (es *Ensemble) isGuarded() (guarded bool) {
+	es.Hosts.EachReached(func(m *gather.Machine, v inventory.Server) {
+		guarded = m.AnyExists(spec.AuthGuard(es.Found[v.Name].Current)) || guarded
+	})
+	return guarded
+}
+
+// checkKnown refuses a new password if servers serve whose own one no host has. They would refuse the first one that restarts.
+func (a *Logins) checkKnown(es *Ensemble) error {
+	serving := lists.Filter(spec.Names(es.Hosts.Servers), func(name string) bool { _, reached := a.Found[name]; return reached && es.Serving[name] })
+	if len(es.Hosts.Servers) == 1 || len(serving) == 0 ||
+		slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return es.Found[v.Name].Conf.File != "" && a.Found[v.Name].Readable }) {
+		return nil
+	}
+	return &problem.Problem{Op: "read the password of", On: humanize.List(serving), Err: errors.New("no host has zoo.cfg and the JAAS file that it names"),
+		Do: "put those files back; or run zkctl stop, and then zkctl install, which generates a new password"}
 }
 
 // dropsHost reports whether a server that serves lists a member which the inventory lacks, or has on a new machine. An installation

@@ -41,6 +41,9 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 	if !managed && !es.Hosts.Servers[0].Auth.IsSet() && !es.wantsPassword() {
 		return nil
 	}
+	if es.Hosts.Fail(es.checkOwnLogins()) {
+		return nil
+	}
 	a := es.readAuthPlan(managed, how)
 	if es.Hosts.Sure() {
 		a.generate(es, how, ensembleID)
@@ -66,7 +69,7 @@ func (es *Ensemble) planAuth(how spec.Mode, ensembleID string) *Logins {
 			if ver, ok := a.withOtherUsers(es, m, v); ok {
 				a.Versions[v.Name] = []AuthVersion{ver}
 			} else {
-				a.Versions[v.Name] = a.planVersions(m, v, es.Found[v.Name].Conf)
+				a.Versions[v.Name] = a.planVersions(m, v, es.Found[v.Name].Conf, es.Found[v.Name].Runs)
 			}
 		}
 	}
@@ -243,7 +246,7 @@ func (a *Logins) Reloads() bool {
 }
 
 // planVersions returns the logins of a server in each stage. A stage uses files that the host has by then, or a new version.
-func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather.Config) []AuthVersion {
+func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather.Config, runs bool) []AuthVersion {
 	paths := m.AuthFiles(v)
 	has := make(map[string][]byte)
 	for _, file := range paths {
@@ -255,6 +258,9 @@ func (a *Logins) planVersions(m *gather.Machine, v inventory.Server, conf gather
 		if ver, ok := authplan.VersionOf(file); ok && ver.Dir == spec.AuthDir(v) {
 			known, last = append(known, ver), max(last, ver.Number)
 		}
+	}
+	if conf.File == "" && !runs && len(a.Stages) == 1 { // nothing uses what an interrupted installation has left
+		last = 0
 	}
 	var out []AuthVersion
 	for _, stage := range a.Stages {

@@ -57,6 +57,9 @@ func InitializeFile(v inventory.Server) string { return path.Join(v.Paths.DataDi
 // AuthDir returns the directory of a server's files for logins.
 func AuthDir(v inventory.Server) string { return path.Join(v.Paths.ConfDir, authplan.DirName) }
 
+// AuthGuard returns the path of [authplan.GuardName].
+func AuthGuard(v inventory.Server) string { return path.Join(AuthDir(v), authplan.GuardName) }
+
 // StoreOf returns the key store of a server with managed TLS.
 func StoreOf(v inventory.Server) string { return path.Join(v.ManagedTLSDir(), authority.StoreFile) }
 

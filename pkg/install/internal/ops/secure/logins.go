@@ -30,7 +30,7 @@ func Logins(p *ops.Planner, v inventory.Server) {
 		return
 	}
 	p.Directory(v, spec.AuthDir(v), p.Machine.MetaFor(v, 0o700))
-	if guard := guardOf(v); p.State.Auth.Generated && !p.Machine.AnyExists(guard) {
+	if guard := spec.AuthGuard(v); p.State.Auth.Generated && !p.Machine.AnyExists(guard) {
 		p.Add(v.Name, "create "+guard+", which keeps earlier releases from removing the servers' password", action.MakeDir(guard, p.Machine.MetaFor(v, 0o700)))
 	}
 	p.Out.Changes = append(p.Out.Changes, LoginChanges(p, v, ver)...)
@@ -42,8 +42,6 @@ func Logins(p *ops.Planner, v inventory.Server) {
 		}
 	}
 }
-
-func guardOf(v inventory.Server) string { return path.Join(spec.AuthDir(v), authplan.GuardName) }
 
 // reloadUsers plans that a running server gets other users. The servers get them one after another.
 func reloadUsers(p *ops.Planner, v inventory.Server, ver facts.AuthVersion) {
@@ -109,7 +107,7 @@ func FormerLogins(p *ops.Planner, v inventory.Server) (out []plan.Change) {
 			out = append(out, change)
 		}
 	}
-	if guard := guardOf(v); len(last) > 0 && !p.State.Auth.Generated && p.Machine.AnyExists(guard) {
+	if guard := spec.AuthGuard(v); len(last) > 0 && !p.State.Auth.Generated && p.Machine.AnyExists(guard) {
 		out = append(out, plan.Change{Server: v.Name, Step: spec.AuthStep, What: "remove " + guard, Apply: action.RemoveAll(guard)})
 	}
 	return out
