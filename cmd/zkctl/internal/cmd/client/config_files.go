@@ -26,8 +26,9 @@ import (
 
 // newFile is a rendered file whose text has changed.
 type newFile struct {
-	name string
-	mode fs.FileMode
+	*renderedFile
+	mode  fs.FileMode
+	isOwn bool // this run creates it, or has created it
 	*userfile.Draft
 }
 
@@ -55,11 +56,11 @@ func (o *configRenderOptions) update(ctx context.Context, source *configfile.Sou
 			continue
 		}
 		same, mode, err := hasText(f.name, texts[i])
-		if errors.Is(err, fs.ErrNotExist) || err == nil && !same && f.chosen == mode { // a later text may show a protected znode
+		isOwn := errors.Is(err, fs.ErrNotExist) || err == nil && f.chosen == mode
+		if isOwn && !same { // a later text may show a protected znode
 			if mode, err = o.newMode(ctx, source, f); err != nil {
 				return target.ClientStatus(ctx, &problem.Problem{Op: "choose the mode of " + f.name, Err: err, Do: "try again, or name it with --mode"})
 			}
-			o.files[i].chosen = mode
 		}
 		if err != nil {
 			return &problem.Problem{Op: "compare " + f.name, Err: err}
@@ -75,7 +76,7 @@ func (o *configRenderOptions) update(ctx context.Context, source *configfile.Sou
 		if err != nil {
 			return &problem.Problem{Op: "write " + f.name, Err: err}
 		}
-		changed = append(changed, newFile{f.name, mode, draft})
+		changed = append(changed, newFile{&o.files[i], mode, isOwn, draft})
 	}
 	for _, f := range changed {
 		if o.check == "" {
@@ -92,6 +93,9 @@ func (o *configRenderOptions) update(ctx context.Context, source *configfile.Sou
 		}
 		if err := f.Commit(f.mode); err != nil {
 			return &problem.Problem{Op: "write " + f.name, Err: err}
+		}
+		if f.isOwn {
+			f.chosen = f.mode
 		}
 		fmt.Fprintf(o.env.Stderr, "wrote %s\n", ui.PlainText(f.name))
 	}
