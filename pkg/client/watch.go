@@ -111,11 +111,17 @@ func (w *Watch) Close() {
 	w.c.removeWatch(w)
 }
 
-// push delivers an event.
+// push delivers an event. A one-time watch ends with it, so whoever gets that event finds the watch ended.
 func (w *Watch) push(e Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.over {
+		return
+	}
+	if w.kind < watchPersistent {
+		w.over = true
+		w.events <- e // there is room for one
+		close(w.events)
 		return
 	}
 	if !w.busy {
@@ -297,9 +303,6 @@ func (c *Client) event(zxid int64, e proto.WatcherEvent) {
 	c.mu.Unlock()
 	for _, w := range list {
 		w.push(Event{Type: EventType(e.Type), Path: c.own(e.Path), Zxid: zxid})
-		if w.kind < watchPersistent {
-			w.end(nil)
-		}
 	}
 }
 
