@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -54,13 +55,14 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 		return nil, err
 	}
 	u := new(Upload)
+	file = input.Path(file)
 	info, err := os.Stat(file)
 	if err != nil {
 		return nil, err
 	}
 	want := make(map[string][]byte)
 	if !info.IsDir() {
-		want[to], err = u.readFile(file)
+		want[to], err = u.readFile(file, input.Data.Read)
 	} else {
 		err = u.readDirectory(file, to, want, []fs.FileInfo{info})
 	}
@@ -90,8 +92,8 @@ func PlanUpload(ctx context.Context, c *client.Client, file, to string, prune bo
 	return u, nil
 }
 
-func (u *Upload) readFile(file string) ([]byte, error) {
-	data, err := limit.ReadFile(file, limit.Data)
+func (u *Upload) readFile(file string, read func(string, int64) ([]byte, error)) ([]byte, error) {
+	data, err := read(file, limit.Data)
 	u.Files++
 	if u.size += len(data); u.size > limit.Data {
 		return nil, fmt.Errorf("the files up to %s are %w; upload fewer files at once", file, limit.Exceeded(limit.Data))
@@ -123,7 +125,7 @@ func (u *Upload) readDirectory(dir, to string, want map[string][]byte, around []
 		switch {
 		case err != nil:
 		case info.Mode().IsRegular():
-			want[node], err = u.readFile(file)
+			want[node], err = u.readFile(file, limit.ReadFile)
 		case !info.IsDir():
 			err = fmt.Errorf("%s is neither a file nor a directory", file)
 		case slices.ContainsFunc(around, func(o fs.FileInfo) bool { return os.SameFile(o, info) }):

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/client"
@@ -168,7 +169,7 @@ func reconfig(ctx context.Context, s *command.Session, a command.Args) error {
 		if a.Has("members") {
 			return command.Usagef("--members and --file exclude each other")
 		}
-		data, err := limit.ReadFile(file, limit.Settings)
+		data, err := input.Data.Read(file, limit.Settings)
 		if err != nil {
 			return fmt.Errorf("read the members: %w", err)
 		}

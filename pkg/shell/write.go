@@ -5,11 +5,13 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/parallel"
@@ -67,18 +69,21 @@ func writeCommands() []command.Command {
 	}
 }
 
-// input returns the data for a znode: the argument after the path, or with --from the content of a file. rest are the
+// dataOf returns the data for a znode: the argument after the path, or with --from the content of a file. rest are the
 // arguments after it.
-func input(ctx context.Context, s *command.Session, a command.Args) (data []byte, rest []string, err error) {
+func dataOf(ctx context.Context, s *command.Session, a command.Args) (data []byte, rest []string, err error) {
 	rest = a.Rest[1:]
 	file, fromFile := a.Options["from"]
 	switch {
 	case fromFile && file != "-":
-		data, err = limit.ReadFile(file, limit.Data)
+		data, err = input.Data.Read(file, limit.Data)
 	case fromFile && s.In == nil:
 		return nil, nil, command.Usagef("--from -: standard input has the commands; name a file")
 	case fromFile:
-		data, err = parallel.Await(ctx, func() ([]byte, error) { return limit.Read("standard input", s.In, limit.Data) })
+		var in io.Reader
+		if in, err = input.Data.From(s.In); err == nil {
+			data, err = parallel.Await(ctx, func() ([]byte, error) { return limit.Read("standard input", in, limit.Data) })
+		}
 	case len(rest) > 0:
 		data, rest = []byte(rest[0]), rest[1:]
 	}
@@ -116,7 +121,7 @@ func version(a command.Args, rest []string) (int32, error) {
 }
 
 func set(ctx context.Context, s *command.Session, a command.Args, path string) error {
-	data, rest, err := input(ctx, s, a)
+	data, rest, err := dataOf(ctx, s, a)
 	if err != nil {
 		return err
 	}
@@ -162,7 +167,7 @@ func create(ctx context.Context, s *command.Session, a command.Args) error {
 	if err := limit.CheckPath(path); err != nil {
 		return command.Usagef("%w", err)
 	}
-	data, rest, err := input(ctx, s, a)
+	data, rest, err := dataOf(ctx, s, a)
 	if err != nil {
 		return err
 	}

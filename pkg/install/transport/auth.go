@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -227,7 +228,7 @@ func (l *login) identity(file string) (*keySigner, error) {
 	if pub, err := readPublicKey(file + ".pub"); err == nil {
 		k.pub = pub
 	}
-	data, err := limit.ReadFile(file, limit.Keys)
+	data, err := input.Keys.Read(file, limit.Keys)
 	if err != nil {
 		if k.pub != nil && errors.Is(err, fs.ErrNotExist) {
 			k.what += ".pub"

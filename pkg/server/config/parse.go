@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/apache"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
@@ -29,11 +29,11 @@ import (
 //
 // The sources set what Apache ZooKeeper reads from Java system properties; see [Source].
 func Load(path string, sources ...Source) (*Config, []Warning, error) {
-	f, err := os.Open(path)
+	f, err := input.Config.Open(path)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read configuration: %w", err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }() // it is only read
 	return Parse(path, f, sources...)
 }
 

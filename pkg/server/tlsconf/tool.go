@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
@@ -69,7 +70,7 @@ func (f Files) Authorities() ([]*x509.Certificate, error) {
 
 // readText reads a file that any editor may have written.
 func readText(file string) ([]byte, error) {
-	text, err := limit.ReadFile(file, limit.Keys)
+	text, err := input.Keys.Read(file, limit.Keys)
 	return textfile.Decode(text), err
 }
 

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/shell/command"
@@ -37,21 +38,16 @@ func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
 	if name == "-" && stdin == nil {
 		return nil, command.Usagef("standard input has the commands; name a file")
 	}
-	var r io.Reader
-	if name == "-" {
-		name, r = "standard input", stdin
-	} else {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		defer f.Close()
-		if info, err := f.Stat(); err == nil && info.IsDir() {
-			return readDirectory(name, most)
-		}
-		r = f
+	if info, err := os.Stat(name); err == nil && info.IsDir() && name != "-" {
+		return readDirectory(name, most)
 	}
-	r, err := refuseZeros(r)
+	f, err := openExport(stdin, name)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it is only read
+	name = input.Name(name)
+	r, err := refuseZeros(f)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -63,6 +59,14 @@ func readUpTo(stdin io.Reader, name string, most int64) ([]*entry, error) {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return parseExport(name, data, most)
+}
+
+func openExport(stdin io.Reader, name string) (io.ReadCloser, error) {
+	if name != "-" {
+		return input.Data.Open(name)
+	}
+	r, err := input.Data.From(stdin)
+	return io.NopCloser(r), err
 }
 
 // refuseZeros returns a reader with the same content, or an error for a stream such as /dev/zero. A regular file is

@@ -16,6 +16,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/internal/advice"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/ownclient"
@@ -203,6 +204,9 @@ func prepare(env Environment, path string, c *cli.Command, needsHelp func(*cli.C
 			if err := UseDefaultInventory(env, inventories); err != nil {
 				return err
 			}
+		}
+		if ctx.String("config") == input.Stdin {
+			_ = ctx.Set("config", input.Path(input.Stdin)) // the flag exists
 		}
 		Invoked(ctx.Context).parsed(ctx)
 		return action(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/login"
 	"github.com/zkctl/zkctl/internal/secret"
@@ -27,7 +28,7 @@ type AuthFlags struct {
 	AuthFile string
 
 	mu   sync.Mutex
-	kept []byte // the text of the variable, or of a pipe; it cannot be read again
+	kept []byte // the text of the variable, which cannot be read again
 }
 
 // AuthFlag returns --auth-file.
@@ -58,14 +59,11 @@ func (o *AuthFlags) given(env cmdutil.Environment) (login.Credentials, error) {
 		name = o.source()
 	case text == nil:
 		var err error
-		if text, err = limit.ReadFile(name, limit.Keys); err != nil {
+		if text, err = input.Login.Read(name, limit.Keys); err != nil {
 			return login.Credentials{}, &problem.Problem{Op: "read credentials", Err: err}
 		}
-		if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
-			o.kept = text
-		}
 	}
-	c, err := login.Parse(name, text)
+	c, err := login.Parse(input.Name(name), text)
 	if o.AuthFile == "" && hasOddScheme(c) { // a file may have the scheme of a plugin of Apache ZooKeeper
 		err = fmt.Errorf("%s does not begin with a scheme", name)
 	}

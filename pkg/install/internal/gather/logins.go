@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/kerberos"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
@@ -116,8 +117,8 @@ func readKerberos(k inventory.Kerberos) (out authplan.Kerberos, err error) {
 	if _, err := kerberos.NewAcceptor(conf, k.Principal, k.Keytab, nil); err != nil {
 		return out, err
 	}
-	if out.Keytab, err = limit.ReadFile(k.Keytab, limit.Keys); err == nil && k.Config != "" {
-		out.Config, err = limit.ReadFile(k.Config, limit.Settings)
+	if out.Keytab, err = input.Keys.Read(k.Keytab, limit.Keys); err == nil && k.Config != "" {
+		out.Config, err = input.Keys.Read(k.Config, limit.Settings)
 	}
 	return out, err
 }

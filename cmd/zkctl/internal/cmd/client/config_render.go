@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -94,7 +95,7 @@ func parseRendered(arg string) (f renderedFile, err error) {
 	if from == "" || to == "" || to == from {
 		return f, cmdutil.Usagef("%s: which file is it for? Write %s:FILE", arg, shellquote.Word(from))
 	}
-	text, err := limit.ReadFile(from, limit.Template)
+	text, err := input.Template.Read(from, limit.Template)
 	if err != nil {
 		return f, &problem.Problem{Op: "read the template", Err: err}
 	}

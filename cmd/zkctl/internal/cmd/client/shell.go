@@ -11,6 +11,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/tty"
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/shell"
@@ -76,6 +77,9 @@ func runShell(ctx context.Context, env cmdutil.Environment, f *target.ClientFlag
 	}
 	if env.Stdin != nil && term.IsTerminal(int(env.Stdin.Fd())) && cfg.Terminal {
 		return shell.Interactive(context.WithoutCancel(ctx), cfg) // Ctrl-C ends only a command
+	}
+	if _, err := input.Commands.From(env.Stdin); err != nil { // nothing else may read it
+		return err
 	}
 	err = shell.RunScript(ctx, cfg)
 	var line *shell.LineError

@@ -23,6 +23,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/hostread"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
@@ -273,8 +274,8 @@ func (o *supportOptions) inventory() error {
 	}
 	names := lists.Map(paths, filepath.Base)
 	for i, name := range support.SafeNames(names) {
-		text, err := limit.ReadFile(paths[i], limit.Settings)
-		if err != nil { // such as standard input
+		text, err := input.Inventory.Read(paths[i], limit.Settings)
+		if err != nil {
 			o.bundle.Lacks("", "the inventory "+paths[i], err)
 			continue
 		}

@@ -102,7 +102,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 		return err
 	}
 	o.showWarnings = o.showWarnings && !c.IsSet(canResumeFlag)
-	cfg, err := o.load(c)
+	cfg, err := o.loadToRun(c)
 	if err != nil {
 		return err
 	}

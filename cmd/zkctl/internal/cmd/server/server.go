@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/trial"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -75,6 +76,14 @@ func (o *serverOptions) load(c *cli.Context) (*config.Config, error) {
 	return cfg, o.locate(cfg)
 }
 
+// loadToRun is like load, for a command that gives the name of zoo.cfg to a server.
+func (o *serverOptions) loadToRun(c *cli.Context) (*config.Config, error) {
+	if err := input.NeedFile(cmp.Or(c.Args().First(), o.config), "the server reads its zoo.cfg again later"); err != nil {
+		return nil, err
+	}
+	return o.load(c)
+}
+
 // loadNamed is like load, for a command whose arguments do not name zoo.cfg.
 func (o *serverOptions) loadNamed(c *cli.Context) (*config.Config, error) {
 	cfg, err := o.readFile(cmdutil.CommandPath(c))
@@ -119,7 +128,7 @@ func (o *serverOptions) read(c *cli.Context) (*config.Config, error) {
 		return nil, cmdutil.Usagef("%d arguments; name at most one zoo.cfg", c.NArg())
 	}
 	if c.Args().Present() {
-		o.config = c.Args().First()
+		o.config = input.Path(c.Args().First())
 	}
 	return o.readFile(cmdutil.CommandPath(c))
 }
@@ -154,6 +163,9 @@ func (o *serverOptions) warn(warnings []config.Warning) {
 
 // locate makes the paths of the server's files absolute.
 func (o *serverOptions) locate(cfg *config.Config) (err error) {
+	if err := input.NeedFile(o.pidFile, "a server locks its pid file"); err != nil {
+		return err
+	}
 	if o.pidFile, err = filepath.Abs(cmp.Or(o.pidFile, filepath.Join(cfg.DataDir, daemon.PIDFileName))); err != nil {
 		return err
 	}
@@ -210,7 +222,7 @@ func (o *serverOptions) start(c *cli.Context) error {
 		return err
 	}
 	o.showWarnings = true
-	cfg, err := o.load(c)
+	cfg, err := o.loadToRun(c)
 	if err != nil {
 		return err
 	}
@@ -410,7 +422,7 @@ func serverPrintCmd(env cmdutil.Environment) *cli.Command {
 		Name: "print-cmd", Usage: "print the command that runs the server in the foreground", ArgsUsage: zooCfgArgs,
 		Flags: append(o.settingFlags(), o.logFlags("standard error")...),
 		Action: func(c *cli.Context) error {
-			if _, err := o.load(c); err != nil {
+			if _, err := o.loadToRun(c); err != nil {
 				return err
 			}
 			argv, err := o.foregroundArgv()

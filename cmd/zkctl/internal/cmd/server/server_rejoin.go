@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/clientaddr"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -158,7 +159,7 @@ const startOwnServer = "zkctl server start --config "
 // NextCommand returns the command that starts a server. It depends on the first line of
 // zoo.cfg, which zkctl install writes.
 func NextCommand(path string) string {
-	text, err := limit.ReadFile(path, limit.Settings)
+	text, err := input.Config.Read(path, limit.Settings)
 	var name, ensemble string
 	if err == nil {
 		line, _, _ := strings.Cut(string(text), "\n")

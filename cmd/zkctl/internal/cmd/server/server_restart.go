@@ -43,7 +43,7 @@ func serverRestart(env cmdutil.Environment) *cli.Command {
 			if i := slices.IndexFunc(startFlags(), c.IsSet); i >= 0 && c.Bool(keepFlag) {
 				return cmdutil.Usagef("--%s keeps the flags of the running server, so it takes no %s", keepFlag, flagName(startFlags()[i]))
 			}
-			cfg, err := o.load(c)
+			cfg, err := o.loadToRun(c)
 			if err != nil { // nothing is stopped that cannot be started
 				return err
 			}

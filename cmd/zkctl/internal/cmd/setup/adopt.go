@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -81,6 +82,9 @@ func (o *adoptOptions) targets(args []string) ([]transport.Target, error) {
 			return nil, cmdutil.Usagef("adopt: %w", err)
 		}
 		if o.identity != "" {
+			if err := input.NeedFile(o.identity, "the inventory names it for later commands"); err != nil {
+				return nil, err
+			}
 			file, err := filepath.Abs(o.identity) // the inventory may be saved anywhere
 			if err != nil {
 				return nil, err

@@ -15,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -57,6 +58,9 @@ func inventoryPull(env cmdutil.Environment) *cli.Command {
 }
 
 func (o *pullOptions) pull(ctx context.Context, target transport.Target) (install.Applied, error) {
+	if err := input.NeedFile(o.identity, "ssh may have to read the key"); err != nil {
+		return install.Applied{}, err
+	}
 	console := ui.NewConsole(o.Env, o.Output)
 	defer console.Close()
 	dialer := o.Dialer(console, nil)
