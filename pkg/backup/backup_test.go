@@ -29,6 +29,10 @@ func write(t testing.TB, dir string, m Manifest) string {
 	return path
 }
 
+func atLeast(zxid int64) func(Manifest) (int64, error) {
+	return func(Manifest) (int64, error) { return zxid, nil }
+}
+
 func TestWriteAndRead(t *testing.T) {
 	dir := t.TempDir()
 	path := write(t, dir, Manifest{Ensemble: "shop", Time: noon, Server: "zk2", Version: "v1"})
@@ -44,12 +48,13 @@ func TestWriteAndRead(t *testing.T) {
 		t.Errorf("%+v, %v", m, err)
 	}
 	to := t.TempDir()
-	_, snapshot, err := Extract(t.Context(), path, to, 0)
+	_, snapshot, err := Extract(t.Context(), path, to, atLeast(0))
 	testutil.Must(t, err)
-	if d, err := inspect.Diff(t.Context(), sample, snapshot, inspect.Filter{}); err != nil || len(d.Changes) > 0 || len(d.SessionsAdded)+len(d.SessionsRemoved) > 0 {
-		t.Errorf("the snapshot differs after a backup: %+v, %v", d, err)
+	if d, err := inspect.Diff(t.Context(), sample, snapshot, inspect.Filter{}); err != nil || d.Added != 0 || d.Changed != 1 || d.Removed != 1 ||
+		len(d.SessionsAdded) != 0 || len(d.SessionsRemoved) != 1 {
+		t.Errorf("the snapshot must lack only the session and its ephemeral znode: %+v, %v", d, err)
 	}
-	if _, later, err := Extract(t.Context(), path, t.TempDir(), 0x20); err != nil || filepath.Base(later) != "snapshot.20" {
+	if _, later, err := Extract(t.Context(), path, t.TempDir(), atLeast(0x20)); err != nil || filepath.Base(later) != "snapshot.20" {
 		t.Errorf("with a later zxid: %s, %v", later, err)
 	}
 	testutil.WantEntries(t, dir, 1)
@@ -200,7 +205,7 @@ func FuzzVerify(f *testing.F) {
 		dir := t.TempDir()
 		path, to := filepath.Join(dir, "b.tar.gz"), filepath.Join(dir, "to")
 		testutil.Must(t, errors.Join(os.WriteFile(path, pressed(t, b), 0o600), os.Mkdir(to, 0o700)))
-		m, _, err := Extract(t.Context(), path, to, 0)
+		m, _, err := Extract(t.Context(), path, to, atLeast(0))
 		if err == nil && m.Znodes < 1 {
 			t.Errorf("accepted %+v", m)
 		}
@@ -225,7 +230,7 @@ func TestPruneKeepsOtherIDs(t *testing.T) {
 func TestPruneKeepsLaterEpochs(t *testing.T) {
 	dir := t.TempDir()
 	givenUp := write(t, dir, Manifest{Ensemble: "shop", Time: noon})
-	_, snapshot, err := Extract(t.Context(), givenUp, t.TempDir(), 9<<32)
+	_, snapshot, err := Extract(t.Context(), givenUp, t.TempDir(), atLeast(9<<32))
 	testutil.Must(t, err)
 	_, _, err = Write(t.Context(), dir, snapshot, Manifest{Ensemble: "shop", Time: noon.Add(-time.Hour)})
 	testutil.Must(t, err)

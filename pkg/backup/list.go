@@ -22,8 +22,8 @@ type Entry struct {
 	Manifest `json:"manifest"`
 }
 
-// List returns the backups in a directory, oldest first. It notices a file that is cut off, but other damage only in
-// the manifest: see [Verify].
+// List returns the backups in a directory, oldest first. It notices a file that is cut off, but not all other
+// damage: see [Verify].
 func List(dir string) ([]Entry, error) {
 	files, err := os.ReadDir(dir)
 	if err != nil {
@@ -51,8 +51,8 @@ func List(dir string) ([]Entry, error) {
 	return out, nil
 }
 
-// readWhole is [Read] for a file that must have its end. A gzip file ends with the size of its content. Only if that does not
-// fit the manifest, the whole file is read.
+// readWhole is [Read] for a file that must have its end. A gzip file ends with the size of its content. A large file is
+// read whole only if that does not fit the manifest.
 func readWhole(path string, size int64) (Manifest, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -65,9 +65,10 @@ func readWhole(path string, size int64) (Manifest, error) {
 	defer func() { _ = a.Close() }() // it is only read
 
 	const block, mostBlocks = 512, 16 // of tar; for the manifest, the headers and the end
+	const small = 4 << 20
 	var end [4]byte
 	_, err = f.ReadAt(end[:], size-int64(len(end)))
-	if n := binary.LittleEndian.Uint32(end[:]); err == nil && n != 0 && n%block == 0 && n-uint32(a.Bytes()) <= mostBlocks*block {
+	if n := binary.LittleEndian.Uint32(end[:]); err == nil && size > small && n != 0 && n%block == 0 && n-uint32(a.Bytes()) <= mostBlocks*block {
 		return a.Manifest, nil
 	}
 	if err := a.copyFile(context.Background(), io.Discard, a.Files[0]); err != nil {

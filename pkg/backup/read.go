@@ -2,7 +2,6 @@ package backup
 
 import (
 	"archive/tar"
-	"compress/gzip"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -12,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -27,39 +27,47 @@ func Read(path string) (Manifest, error) {
 	return a.Manifest, nil
 }
 
-// Verify proves that a backup can be loaded. It checks the checksums, every znode and the digest of the data tree. It
-// needs room for the uncompressed data in the directory for temporary files.
-func Verify(ctx context.Context, path string) (m Manifest, err error) {
+// Verify proves that a backup can be loaded. It checks the checksums, every znode and the digest of the data tree. For a
+// file, it needs room for the uncompressed data in the directory for temporary files. A pipe, or "-", is kept in memory.
+func Verify(ctx context.Context, path string) (Manifest, error) {
+	return VerifyAndCopy(ctx, path, io.Discard)
+}
+
+// VerifyAndCopy is like [Verify], and writes to w the bytes that it has verified. A file may have others by then.
+func VerifyAndCopy(ctx context.Context, path string, w io.Writer) (m Manifest, err error) {
+	f, err := input.Backup.Open(path)
+	if err != nil {
+		return Manifest{}, err
+	}
+	defer func() { _ = f.Close() }() // it is only read
+	if input.IsPipe(path) {          // it may have been decrypted, and must not get to a disk
+		return VerifyFrom(ctx, io.TeeReader(f, w), input.Name(path))
+	}
+	a, err := begin(path, io.NopCloser(io.TeeReader(f, w)))
+	if err != nil {
+		return Manifest{}, err
+	}
 	dir, err := os.MkdirTemp("", "zkctl-backup-")
 	if err != nil {
 		return Manifest{}, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	if m, err = unpack(ctx, path, dir); err != nil {
-		return m, err
+	if err = a.unpack(ctx, dir); err == nil {
+		_, err = a.check(path, dir)
 	}
-	_, err = m.check(path, dir)
-	return m, err
+	return a.Manifest, err
 }
 
 // Extract verifies a backup like [Verify] and writes its snapshot to a directory. This snapshot has an empty
-// /zookeeper/config: the servers that start with it must not take over the member list of another ensemble. If the last
-// zxid of the backup is below least, the snapshot has that zxid instead.
-func Extract(ctx context.Context, path, dir string, least int64) (m Manifest, snapshot string, err error) {
-	return extract(ctx, path, dir, func(Manifest) (int64, error) { return least, nil }, func(*tree.Tree) {})
-}
-
-// ExtractWithoutSessions is like [Extract], but the snapshot has no sessions and no ephemeral znodes. It calls least when
-// the backup is verified.
-func ExtractWithoutSessions(ctx context.Context, path, dir string, least func(Manifest) (int64, error)) (m Manifest, snapshot string, err error) {
-	return extract(ctx, path, dir, least, (*tree.Tree).KillSessions)
-}
-
-func extract(ctx context.Context, path, dir string, least func(Manifest) (int64, error), change func(*tree.Tree)) (m Manifest, snapshot string, err error) {
+// /zookeeper/config: the servers that start with it must not take over the member list of another ensemble. It has no
+// sessions and no ephemeral znodes: a client that kept its session would rely on locks that the backup lacks.
+//
+// It calls least when the backup is verified. If the last zxid of the backup is below the result, the snapshot has that instead.
+func Extract(ctx context.Context, path, dir string, least func(Manifest) (int64, error)) (m Manifest, snapshot string, err error) {
 	if m, err = unpack(ctx, path, dir); err != nil {
 		return m, "", err
 	}
-	t, err := m.check(path, dir)
+	t, err := m.check(input.Name(path), dir)
 	if err != nil {
 		return m, "", err
 	}
@@ -71,7 +79,7 @@ func extract(ctx context.Context, path, dir string, least func(Manifest) (int64,
 		return m, "", err
 	}
 	t.SetLastZxid(max(t.LastZxid(), zxid))
-	change(t)
+	t.KillSessions()
 	digest := t.Digest()
 	if err := os.Remove(filepath.Join(dir, m.Files[0].Name)); err != nil {
 		return m, "", err
@@ -119,19 +127,20 @@ func load(s snapshotData) (*tree.Tree, inspect.Zxid, error) {
 // archive is an open backup, after its manifest.
 type archive struct {
 	Manifest
+	name   string // for errors
 	file   io.Closer
-	packed *gzip.Reader
+	packed io.Reader
 	tar    *tar.Reader
 }
 
 func (a *archive) Close() error { return a.file.Close() }
 
 func open(path string) (*archive, error) {
-	f, err := os.Open(path)
+	f, err := input.Backup.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	return begin(path, f)
+	return begin(input.Name(path), f)
 }
 
 // begin reads the manifest. It closes f if that fails.
@@ -141,8 +150,8 @@ func begin(path string, f io.ReadCloser) (_ *archive, err error) {
 			err = errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 		}
 	}()
-	a := &archive{file: f}
-	if a.packed, err = gzip.NewReader(f); err != nil {
+	a := &archive{name: path, file: f}
+	if a.packed, err = unzip(f); err != nil {
 		return nil, damaged(err)
 	}
 	a.tar = tar.NewReader(a.packed)
@@ -165,7 +174,7 @@ func begin(path string, f io.ReadCloser) (_ *archive, err error) {
 func damaged(err error) error {
 	var onDisk *os.PathError
 	switch {
-	case errors.As(err, &onDisk):
+	case errors.As(err, &onDisk), errors.Is(err, context.Canceled):
 		return err
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("%w: its end is missing", ErrDamaged)
@@ -180,18 +189,22 @@ func unpack(ctx context.Context, path, dir string) (Manifest, error) {
 		return Manifest{}, err
 	}
 	defer a.Close()
+	return a.Manifest, a.unpack(ctx, dir)
+}
+
+func (a *archive) unpack(ctx context.Context, dir string) (err error) {
 	want := a.Files[0]
 	out := io.WriteCloser(discard{io.Discard})
 	if dir != "" {
 		if out, err = os.OpenFile(filepath.Join(dir, want.Name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
-			return a.Manifest, err
+			return err
 		}
 	}
 	err = a.copyFile(ctx, out, want)
 	if err = errors.Join(err, out.Close()); err != nil {
-		return a.Manifest, fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", a.name, err)
 	}
-	return a.Manifest, nil
+	return nil
 }
 
 type discard struct{ io.Writer }
@@ -223,7 +236,7 @@ func (a *archive) copyFile(ctx context.Context, out io.Writer, want File) error 
 	} else if !errors.Is(err, io.EOF) {
 		return damaged(err)
 	}
-	if _, err := io.Copy(io.Discard, io.LimitReader(a.packed, 1<<20)); err != nil { // the checksum of the whole file is at its end
+	if err := onlyPadding(a.packed); err != nil { // the checksum of the whole file is at its end
 		return damaged(err)
 	}
 	return nil

@@ -17,7 +17,7 @@ func Stream(ctx context.Context, path string, w io.Writer) error {
 	}
 	defer a.Close()
 	if err := a.copyFile(ctx, w, a.Files[0]); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return fmt.Errorf("%s: %w", a.name, err)
 	}
 	return nil
 }

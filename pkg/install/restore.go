@@ -62,9 +62,9 @@ func (s *Session) PlanRestore(ctx context.Context, b Backup) (Plan, error) {
 	return s.plan(ctx, repair.RestoreJob(s.inputs(), repair.Backup(b), info.Size()))
 }
 
-// Restore carries out a plan of [Session.PlanRestore]. It first copies the backup to all hosts, then stops all servers,
-// then replaces their data, and then starts them. If a step fails on a host, the next one does not begin. After an error
-// or an interruption, a new plan does everything again.
+// Restore carries out a plan of [Session.PlanRestore]. It first copies the backup to all hosts and loads it there, then
+// stops all servers, then replaces their data, and then starts them. If a step fails on a host, the next one does not
+// begin. After an error or an interruption, a new plan does everything again.
 func (s *Session) Restore(ctx context.Context, plan Plan) (Result, error) {
 	return resultOf(execute.CarryOut(ctx, s.bind(plan), func(ex *execute.Execution, results []execute.HostResult) error {
 		for _, name := range []spec.Step{spec.StepCopy, spec.StepStop, spec.StepRestore} {

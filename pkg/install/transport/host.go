@@ -201,7 +201,8 @@ type FileInfo struct {
 // [strings.Reader] and files implement [io.ReaderAt].
 type Source struct {
 	Reader io.ReaderAt
-	Size   int64 // bytes
+	Size   int64  // bytes
+	SHA256 string // unless it is empty, other content is refused; hex, lower case
 }
 
 func (s Source) open() io.Reader { return io.NewSectionReader(s.Reader, 0, s.Size) }

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -153,7 +155,11 @@ func (m *machine) Upload(ctx context.Context, p string, src Source, meta FileMet
 	if _, script := m.store.(*shellStore); script && meta.Mode&0o004 == 0 { // users who may not read the file see the arguments
 		salt = rand.Text()
 	}
-	sum, err := digest(io.MultiReader(strings.NewReader(salt), &ctxReader{ctx: ctx, r: src.open()}))
+	plain := sha256.New()
+	sum, err := digest(io.MultiReader(strings.NewReader(salt), io.TeeReader(&ctxReader{ctx: ctx, r: src.open()}, plain)))
+	if err == nil && src.SHA256 != "" && src.SHA256 != hex.EncodeToString(plain.Sum(nil)) {
+		err = errors.New("the file on this machine has changed since it was checked; run the command again when it is complete")
+	}
 	if err != nil {
 		return &problem.Problem{Op: "write " + p + " on", On: m.name, Err: fmt.Errorf("read the content: %w", err)}
 	}

@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -55,6 +56,9 @@ const linuxPrograms = "../libexec/zkctl/zkctl-linux-*"
 // If path is bin/zkctl of an archive, hosts of other architectures get the executables of the same version in
 // libexec/zkctl. The executable for macOS cannot be installed, so the result is then one of those.
 func OpenBinary(path string) (*Binary, error) {
+	if err := input.NeedFile(path, "it is run and uploaded"); err != nil {
+		return nil, &problem.Problem{Op: "read the binary", Err: err}
+	}
 	if f, err := macho.Open(path); err == nil {
 		_ = f.Close() // only its header is needed
 		return openForMac(path, map[macho.Cpu]string{macho.CpuAmd64: "amd64", macho.CpuArm64: "arm64"}[f.Cpu])
@@ -217,7 +221,7 @@ func (b *Binary) Close() error {
 
 // Source returns the content of a program for an upload.
 func Source(b *Binary) transport.Source {
-	return transport.Source{Reader: b.file, Size: b.Size}
+	return transport.Source{Reader: b.file, Size: b.Size, SHA256: b.SHA256}
 }
 
 // BinaryIn returns the program for Linux in a file that has not been read yet.

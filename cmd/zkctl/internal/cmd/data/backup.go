@@ -15,7 +15,9 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/datadir"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
+	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/pkg/backup"
@@ -164,6 +166,7 @@ func unidentified(dir, ensemble string) int {
 }
 
 func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {
+	target.YieldMemory() // a server may run beside it
 	out, errs := make([]VerifiedBackup, len(files)), make([]error, len(files))
 	for i, file := range files {
 		local, remove, err := o.FetchBackup(ctx, file)
@@ -171,18 +174,12 @@ func (o *backupOptions) verifyFiles(ctx context.Context, files []string) error {
 			out[i], errs[i] = VerifiedBackup{File: file, Error: err.Error()}, err
 			continue
 		}
-		verify := backup.Verify
-		if file == pipe {
-			verify = func(ctx context.Context, _ string) (backup.Manifest, error) {
-				return verifyInput(ctx, o.Env, io.Discard)
-			}
-		}
-		m, err := verify(ctx, local)
+		m, err := backup.Verify(ctx, local)
 		remove()
 		out[i] = VerifiedBackup{File: file, Manifest: &m}
 		if err != nil {
 			out[i] = VerifiedBackup{File: file, Error: err.Error()}
-			errs[i] = unreadable(file, err)
+			errs[i] = datadir.BackupError(file, err)
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)

@@ -1,11 +1,12 @@
 package data
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"io"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/internal/advice"
 	"github.com/zkctl/zkctl/internal/epoch"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/plaintext"
@@ -56,53 +58,51 @@ func RestoreCommand(env cmdutil.Environment) *cli.Command {
 	}
 }
 
-func (o *restoreOptions) run(ctx context.Context, file string) error {
-	if len(cmdutil.InventoryPaths(o.Env, o.Inventories.Value())) == 0 { // before the file is read, which may take long
+// run restores a backup. No host is changed before all of it is verified.
+func (o *restoreOptions) run(ctx context.Context, name string) error {
+	inventories := cmdutil.InventoryPaths(o.Env, o.Inventories.Value())
+	switch { // before the file is read, which may take long
+	case len(inventories) == 0:
 		return cmdutil.Usagef("which hosts? name an inventory with -i or $%s", cmdutil.InventoryEnv)
+	case input.IsStdin(name) && slices.ContainsFunc(inventories, input.IsStdin):
+		return cmdutil.Usagef("restore: the backup and the inventory cannot both come from standard input")
 	}
-	if file == pipe {
-		return o.fromInput(ctx)
-	}
-	file, removeCopy, err := o.FetchBackup(ctx, file)
+	given, removeCopy, err := o.FetchBackup(ctx, name)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	defer removeCopy()
-	given := file
-	file, remove, err := datadir.AsBackup(ctx, file)
+	file, remove, err := datadir.AsBackup(ctx, given)
 	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", datadir.BackupError(err))
+		return fmt.Errorf("nothing was changed: %w", datadir.BackupError(name, err))
 	}
 	defer remove()
-	m, err := backup.Verify(ctx, file)
+	m, b, err := verified(ctx, file)
 	if err != nil {
-		return fmt.Errorf("nothing was changed: %w", datadir.BackupError(err))
+		return fmt.Errorf("nothing was changed: %w", datadir.BackupError(name, err))
 	}
-	sum, err := sha256Of(file)
-	if err != nil {
-		return err
+	if input.IsStdin(name) {
+		if terminal, err := os.Open("/dev/tty"); err == nil { // for the question, and for passwords
+			defer func() { _ = terminal.Close() }()
+			o.Env.Stdin = terminal
+		}
 	}
-	o.snapshot = file != given
-	return o.restore(ctx, m, install.Backup{File: file, SHA256: sum})
-}
-
-func (o *restoreOptions) restore(ctx context.Context, m backup.Manifest, b install.Backup) error {
-	o.SkipAway, b.Bytes, b.Epoch = true, m.Bytes(), epoch.Of(int64(m.Zxid))
+	o.SkipAway, o.snapshot = true, file != given
 	report := &RestoreReport{Backup: m}
-	return o.Options.Run(ctx, report, func(s *hostrun.Session) error {
-		return o.steps(ctx, s, b, report)
-	})
+	return o.Options.Run(ctx, report, func(s *hostrun.Session) error { return o.steps(ctx, s, b, report) })
 }
 
-func sha256Of(file string) (string, error) {
-	f, err := os.Open(file)
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
+// verified verifies a backup, and describes exactly the bytes that it has read.
+func verified(ctx context.Context, file string) (backup.Manifest, install.Backup, error) {
 	sum := sha256.New()
-	_, err = io.Copy(sum, f)
-	return hex.EncodeToString(sum.Sum(nil)), err
+	m, err := backup.VerifyAndCopy(ctx, file, sum)
+	b := install.Backup{File: file, Bytes: m.Bytes(), SHA256: hex.EncodeToString(sum.Sum(nil)), Epoch: epoch.Of(int64(m.Zxid))}
+	if err == nil && input.IsPipe(file) {
+		var content []byte
+		content, err = input.Backup.Read(file, math.MaxInt64-1)
+		b.Content = bytes.NewReader(content)
+	}
+	return m, b, err
 }
 
 func (o *restoreOptions) steps(ctx context.Context, s *hostrun.Session, b install.Backup, report *RestoreReport) (err error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/epoch"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -30,7 +31,6 @@ type serverRestoreOptions struct {
 	serverOptions
 	history uint64
 	epoch   int64
-	expire  bool
 	yes     bool
 	output  ui.Output
 }
@@ -50,7 +50,7 @@ func serverRestore(env cmdutil.Environment) *cli.Command {
 		Flags: append(o.configFlags(),
 			&cli.Uint64Flag{Name: "history", Usage: "`NUMBER` id of the restored history; the same on all servers", Destination: &o.history},
 			epochFlag(&o.epoch),
-			&cli.BoolFlag{Name: "expire-sessions", Usage: "also end the sessions in the backup", Destination: &o.expire},
+			expireFlag(),
 			cmdutil.YesFlag("confirm that the present data are replaced", &o.yes),
 			o.output.Flag(),
 		),
@@ -77,6 +77,11 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 		return err
 	}
 	defer remove()
+	file, removeCopy, err := datadir.AsBackup(c.Context, file)
+	if err != nil {
+		return datadir.BackupError(c.Args().First(), err)
+	}
+	defer removeCopy()
 	fail := func(err error, do string) error { return &problem.Problem{Op: "server restore", Err: err, Do: do} }
 	release, err := datadir.HoldPurges(c.Context, cfg.DataDir)
 	if err != nil {
@@ -90,8 +95,8 @@ func (o *serverRestoreOptions) run(c *cli.Context) error {
 	switch {
 	case errors.As(err, new(cmdutil.UsageError)):
 		return err
-	case errors.Is(err, backup.ErrDamaged):
-		return datadir.BackupError(err)
+	case errors.Is(err, backup.ErrDamaged), errors.Is(err, input.ErrTerminal):
+		return datadir.BackupError(file, err)
 	case err != nil:
 		return fail(err, o.remedy(err))
 	}
@@ -111,13 +116,8 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	file, remove, err := datadir.AsBackup(ctx, file)
-	if err != nil {
-		return nil, err
-	}
-	defer remove()
 	var next int64
-	m, snapshot, err := o.extract(ctx, file, work, func(m backup.Manifest) (least int64, err error) {
+	m, snapshot, err := backup.Extract(ctx, file, work, func(m backup.Manifest) (least int64, err error) {
 		next, err = nextEpoch(ctx, cfg, o.epoch, epoch.Of(int64(m.Zxid)))
 		if cfg.Distributed() && o.history != 0 && o.epoch == 0 {
 			// Each server reads its clock at another time, but all need the same snapshot. So only acceptedEpoch moves
@@ -145,18 +145,12 @@ func (o *serverRestoreOptions) restore(ctx context.Context, cfg *config.Config, 
 	return &ServerRestored{Config: o.config, Last: done.Last, Former: done.Former, Next: NextCommand(o.config)}, nil
 }
 
-// extract writes the snapshot of a backup to a directory. least returns its lowest zxid.
-func (o *serverRestoreOptions) extract(ctx context.Context, file, dir string, least func(backup.Manifest) (int64, error)) (backup.Manifest, string, error) {
-	if o.expire {
-		return backup.ExtractWithoutSessions(ctx, file, dir, least)
-	}
-	m, err := backup.Read(file)
-	if err != nil {
-		return m, "", err
-	}
-	zxid, err := least(m)
-	if err != nil {
-		return m, "", err
-	}
-	return backup.Extract(ctx, file, dir, zxid)
+// expireFlag is accepted for the scripts that have it. The sessions always end.
+func expireFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "expire-sessions", Hidden: true, Action: func(_ *cli.Context, expire bool) error {
+		if !expire {
+			return cmdutil.Usagef("--expire-sessions=false: the sessions always end, because two clients could hold one lock otherwise")
+		}
+		return nil
+	}}
 }

@@ -159,7 +159,7 @@ func (src *Source) create(ctx context.Context, zxid uint64) (out created, err er
 		return out, err
 	}
 	if out.Mismatches > 0 {
-		src.Events.Note(spec.PhaseCopy, src.Server.Name, fmt.Sprintf("after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", out.Mismatches))
+		return out, fmt.Errorf("%s: after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify on that host shows more", src.Server.Name, out.Mismatches)
 	}
 	return out, end(what, nil)
 }

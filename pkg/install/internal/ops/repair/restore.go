@@ -86,9 +86,14 @@ func copyBackup(p *ops.Planner, v inventory.Server, history *action.NewHistory, 
 	if p.Machine.Read(v.ConfigFile()) == nil {
 		p.Refuse("restore", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, then restore the backup")
 	}
-	p.Machine.NeedSpace(v, size+b.Bytes)
+	disk := p.Machine.PlaceOf(v.Paths.DataDir).Mount
+	sharing := lists.Count(p.Machine.Servers, func(o inventory.Server) bool {
+		return p.Machine.PlaceOf(p.Machine.Installed(o).Paths.DataDir).Mount == disk
+	})
+	p.Machine.NeedSpace(v, int64(sharing)*(size+b.Bytes))
 	p.Out.Files = append(p.Out.Files, action.BackupCopy(v))
-	p.Add(v.Name, "copy the backup to "+v.Name, action.All(history.Prepare(v), action.CopyBackup(v, b.File, b.Content, b.SHA256, size)))
+	p.Add(v.Name, "copy the backup to "+v.Name+", and check it there",
+		action.All(history.Prepare(v), action.CopyBackup(v, b.File, b.Content, b.SHA256, size), history.TryBackup(v)))
 }
 
 // giveUpData plans that a server other than the source gives up whatever it has in version-2.

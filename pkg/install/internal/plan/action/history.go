@@ -95,7 +95,7 @@ func CopyBackup(v inventory.Server, file string, content *bytes.Reader, sum stri
 		if has, err := m.Host.SHA256(ctx, BackupCopy(v)); err == nil && has == sum {
 			return nil
 		}
-		source := transport.Source{Reader: content, Size: size}
+		source := transport.Source{Reader: content, Size: size, SHA256: sum}
 		if content == nil {
 			f, err := os.Open(file)
 			if err != nil {
@@ -105,6 +105,24 @@ func CopyBackup(v inventory.Server, file string, content *bytes.Reader, sum stri
 			source.Reader = f
 		}
 		return m.Host.Upload(ctx, BackupCopy(v), source, m.MetaFor(v, 0o600), m.Events.Progress(spec.PhaseCopy, v.Name, "copy the backup", size))
+	}
+}
+
+// TryBackup lets the host load its copy of the backup, with the account, the disk and the program of the restore. It comes
+// before the servers stop. If memory runs out, the kernel ends this trial first.
+func (n *NewHistory) TryBackup(v inventory.Server) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		program, err := n.program(ctx, m, v)
+		if err != nil {
+			return err
+		}
+		argv := []string{"env", "TMPDIR=" + workDir(v), program, "backup", "verify", BackupCopy(v)}
+		if _, err = m.Host.Run(ctx, transport.Command{Argv: m.As(v, argv), Dir: "/"}); err == nil {
+			return nil
+		}
+		return errors.Join(&problem.Problem{Op: "load the backup on", On: v.Name, Err: driver.LastWords(err),
+			Do: "check the disk and the free memory of that host; if it has no memory for the backup beside its server, run zkctl stop first"},
+			Discard(ctx, m.On(), workDir(v)))
 	}
 }
 
