@@ -63,7 +63,7 @@ func TestHistory(t *testing.T) {
 	out, _ = r.zkctl(cmdutil.ExitOK, "history", "-i", inv, "-n", "1", "-o", "json")
 	var entries []install.HistoryEntry
 	if err := json.Unmarshal([]byte(out), &entries); err != nil || len(entries) != 1 || entries[0].Host != "zk3" || entries[0].Result != install.HistoryFailed ||
-		!strings.Contains(entries[0].Error, "names no other server") || entries[0].Command != "zkctl server force-new-ensemble --config "+conf+" --yes" {
+		!strings.Contains(entries[0].Error, "there is no transaction") || entries[0].Command != "zkctl server force-new-ensemble --config "+conf+" --yes" {
 		t.Errorf("after a command on one host: %v\n%s", err, out)
 	}
 }

@@ -118,6 +118,7 @@ func TestSnapshotAndRestore(t *testing.T) {
 	c := r.dial(t)
 	auth := r.token(t).Authorization()
 	gozk.Create(t, c, "/kept", "first", 0)
+	gozk.Create(t, c, "/lock", "", zk.FlagEphemeral)
 	resp, snapshot := get("GET", "/commands/snapshot?streaming=true", auth, nil)
 	if resp.StatusCode != http.StatusOK || resp.Header.Get("Last_zxid") == "" || resp.Header.Get("Snapshot_size") != fmt.Sprint(len(snapshot)) {
 		t.Fatalf("%d %v, %d bytes", resp.StatusCode, resp.Header, len(snapshot))
@@ -145,6 +146,9 @@ func TestSnapshotAndRestore(t *testing.T) {
 		}
 		if ok, _, err := c.Exists("/later"); ok || err != nil {
 			t.Errorf("a later change still exists: %v, %v", ok, err)
+		}
+		if ok, _, err := c.Exists("/lock"); ok || err != nil {
+			t.Errorf("a session has outlived the restore: %v, %v", ok, err)
 		}
 		if _, err := c.Set("/kept", []byte("first"), -1); err != nil {
 			t.Error(err)

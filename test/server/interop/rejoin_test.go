@@ -78,7 +78,6 @@ func TestRepairsRefuseRunningApache(t *testing.T) {
 			rejoin,
 			{"server", "start-foreground", "--config", zooCfg},
 			{"server", "force-new-ensemble", "--config", zooCfg, "--yes"},
-			{"server", "force-new-ensemble", "--config", zooCfg, "--yes", "--expire-sessions"},
 			{"server", "restore", "--config", zooCfg, "--history", "7", "--yes", testutil.GlobOne(t, filepath.Join(backups, "snapshot.*"))},
 			{"txnlog", "cut", "--zxid", "0x100000001", "--yes", data, logs},
 		} {

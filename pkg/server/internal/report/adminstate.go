@@ -137,7 +137,7 @@ func limited(every time.Duration) admin.Response {
 
 // restore replaces the server's state by that of a snapshot (Commands.java,
 // RestoreCommand). It changes nothing until the whole snapshot has been read, and its
-// checksums and znodes have been verified.
+// checksums and znodes have been verified. Unlike Apache's, it ends all sessions.
 func (a *adminServer) restore(r admin.Request) admin.Response {
 	s := a.w.s
 	standalone, alone := s.Consensus.(*quorum.Standalone)
@@ -193,6 +193,8 @@ func (s *Reporter) restoreFrom(ctx context.Context, body io.Reader, standalone *
 	if err != nil {
 		return 0, err
 	}
+	t.SetLastZxid(epoch.FirstZxid(next))
+	t.KillSessions()
 	return standalone.Restore(context.WithoutCancel(ctx), t, zab.Zxid(epoch.FirstZxid(next)))
 }
 

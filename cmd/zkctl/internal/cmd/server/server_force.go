@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -23,7 +25,6 @@ import (
 type forceOptions struct {
 	serverOptions
 	yes    bool
-	expire bool
 	epoch  int64
 	output ui.Output
 }
@@ -41,7 +42,7 @@ func serverForceNewEnsemble(env cmdutil.Environment) *cli.Command {
 		Name: "force-new-ensemble", Usage: "make this server's data those of the whole ensemble", ArgsUsage: zooCfgArgs,
 		Flags: append(o.configFlags(),
 			cmdutil.YesFlag("confirm that writes of other servers are lost", &o.yes),
-			&cli.BoolFlag{Name: "expire-sessions", Usage: "end all sessions, so that clients notice the loss", Destination: &o.expire},
+			expireFlag(),
 			epochFlag(&o.epoch),
 			o.output.Flag(),
 		),
@@ -53,9 +54,6 @@ func (o *forceOptions) force(c *cli.Context) error {
 	cfg, err := o.load(c)
 	if err != nil {
 		return err
-	}
-	if !cfg.Distributed() && !o.expire {
-		return forceError(fmt.Errorf("%s names no other server, so there is nothing to force", o.config), "")
 	}
 	if _, err := cfg.ReadMyID(); err != nil && cfg.Distributed() {
 		return forceError(err, "write this server's number to myid in "+cfg.DataDir)
@@ -86,23 +84,31 @@ func (o *forceOptions) force(c *cli.Context) error {
 	return o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeForced(w, r) })
 }
 
-// renew gives the history a new number and a later epoch.
+// renew replaces the history, unless that has no transaction. zkctl recover has compared the servers, and names an epoch.
 func (o *forceOptions) renew(ctx context.Context, cfg *config.Config) error {
-	next, err := nextEpoch(ctx, cfg, o.epoch, 0)
-	if err != nil {
-		return err
-	}
-	if !o.expire {
-		if err := inspect.ForceNewEnsemble(disk.OS{}, dataDirs(cfg)...); err != nil {
-			return err
-		}
-		return storage.RaiseEpoch(disk.OS{}, next, versionDirs(cfg)...)
+	if o.epoch == 0 && !slices.ContainsFunc(versionDirs(cfg), hasTransactions) {
+		return fmt.Errorf("%w in %s: there is no transaction", inspect.ErrNoHistory, versionDirs(cfg)[0])
 	}
 	release, err := datadir.HoldPurges(ctx, cfg.DataDir)
 	if err != nil {
 		return err
 	}
 	defer release()
+	return newHistory(ctx, cfg, o.epoch)
+}
+
+// hasTransactions reports whether a directory version-2 may have a transaction.
+func hasTransactions(dir string) bool {
+	snaps, logs, err := storage.List(disk.OS{}, dir)
+	return err != nil && !errors.Is(err, fs.ErrNotExist) || slices.ContainsFunc(append(snaps, logs...), func(f storage.NamedFile) bool { return f.Zxid != 0 })
+}
+
+// newHistory gives the data a new history number and a later epoch, and ends their sessions. The caller holds the purges.
+func newHistory(ctx context.Context, cfg *config.Config, given int64) error {
+	next, err := nextEpoch(ctx, cfg, given, 0)
+	if err != nil {
+		return err
+	}
 	return inspect.NewHistory(ctx, inspect.RestoreOptions{DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, TrustEmpty: cfg.SnapshotTrustEmpty}, next)
 }
 

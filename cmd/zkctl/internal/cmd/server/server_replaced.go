@@ -103,6 +103,12 @@ func (o *replacedOptions) restore(c *cli.Context, cfg *config.Config, name strin
 	r.RestoreReport, err = inspect.Restore(c.Context, inspect.RestoreOptions{
 		Name: name, DataDir: cfg.DataDir, LogDir: cfg.DataLogDir, Member: cfg.Distributed(), TrustEmpty: cfg.SnapshotTrustEmpty,
 	})
+	if err == nil && !cfg.Distributed() { // a member gets its sessions from the others, or from force-new-ensemble
+		if err = newHistory(c.Context, cfg, 0); err != nil {
+			return restoreError(errors.Join(fmt.Errorf("the data are back, but their sessions were not ended: %w", err), chownLikeDataDir(dataDirs(cfg))),
+				"before the server starts: zkctl server force-new-ensemble --config "+shellquote.Word(o.config)+" --yes")
+		}
+	}
 	if own := chownLikeDataDir(dataDirs(cfg)); err == nil {
 		err = own
 	}
