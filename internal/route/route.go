@@ -6,11 +6,13 @@
 //	word.go      four-letter words, which zkctl on the host can also send
 //	withheld.go  the words that a server answers only to its own host
 //	logins.go    whether a command that needs no SSH otherwise logs in
+//	key.go       the key of a server, for a client that has none
 //	peers.go     whether the other hosts reach a port that this machine does not
 package route
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -36,6 +38,9 @@ type Memory struct {
 	tunneled sync.Map    // names of the servers that were last reached on their hosts
 	answered sync.Map    // by address: whether the last srvr was answered over the network
 	withheld sync.Map    // by name: the error of the last Redial
+
+	keyMu sync.Mutex
+	key   *tls.Certificate // see Way.Key
 }
 
 // A Way leads to one server. It is safe for concurrent use.
@@ -47,6 +52,9 @@ type Way struct {
 
 	// Host returns the connection to the server's host. It is called only when that is needed.
 	Host func(context.Context) (transport.Host, error)
+
+	// ReadKey reads a client certificate on that host. It is nil if none is needed from there.
+	ReadKey func(context.Context, transport.Host, inventory.Server) (tls.Certificate, error)
 }
 
 // ErrNoHost is the error of [Way].Host if SSH is not to be used.
@@ -61,8 +69,8 @@ func (w *Way) Tunneled() bool {
 	return is
 }
 
-// Dial connects to a port of the server. address is the one that its clients use.
-func (w *Way) Dial(ctx context.Context, address string) (net.Conn, error) {
+// connect chooses between the network and a tunnel.
+func (w *Way) connect(ctx context.Context, address string) (net.Conn, error) {
 	if w.Server.Connection == inventory.ConnectLocal {
 		return w.direct(ctx, address)
 	}

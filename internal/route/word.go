@@ -14,7 +14,7 @@ import (
 
 // Client returns a client that takes this way. conf is nil without TLS.
 func (w *Way) Client(conf *tls.Config) fourletter.Client {
-	return fourletter.Client{TLS: conf, Timeout: w.Timeout, Via: w}
+	return fourletter.Client{TLS: w.Secure(conf), Timeout: w.Timeout, Via: w}
 }
 
 // Ask sends a word to a client port. If neither the network nor a tunnel leads there, zkctl on the host sends it.

@@ -31,7 +31,7 @@ type Adopted struct {
 	Inventory string   `json:"inventory"` // YAML
 	Warnings  []string `json:"warnings"`
 
-	// Files has the files for TLS that the inventory names, by their paths below the home directory. One may have a private key.
+	// Files has the certificates that the inventory names, by their paths below the home directory.
 	Files map[string][]byte `json:"-"`
 }
 

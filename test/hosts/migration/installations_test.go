@@ -149,8 +149,8 @@ quorum=$(sed -n 's/^ssl[.]/ssl.quorum./p' zookeeper.properties)
 printf '%s\n' $quorum sslQuorum=true ssl.quorum.hostnameVerification=false >>zookeeper.properties
 systemctl restart kafka-zookeeper
 timeout 120 sh -c 'until ss -ltn | grep -q :2281; do sleep 0.2; done'`)
-	j.Expect(t, 0, "zkctl adopt h1 >hosts.yaml", "a copy of the private key of h1")
-	j.sh(`! grep -e hush -e insecure hosts.yaml && test "$(stat -c %a .zkctl/tls/*/client.pem)" = 600`)
+	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.sh(`! grep -e hush -e insecure hosts.yaml && ! grep -r "PRIVATE KEY" .zkctl`)
 	j.pids = j.unitPIDs()
 	j.runs(oldServer)
 	j.expect(0, "doctor", "no findings")

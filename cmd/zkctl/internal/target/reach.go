@@ -12,6 +12,7 @@ import (
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/hostread"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
@@ -56,7 +57,7 @@ func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, 
 	}
 	host := f.Hosts
 	if host == nil {
-		needsRoot := slices.ContainsFunc(s.Targets, func(t Target) bool { return t.Lacks != nil }) // for the server's own certificate
+		needsRoot := slices.ContainsFunc(s.Targets, func(t Target) bool { return t.Lacks != nil || t.borrowsKey() }) // for the server's own certificate
 		s.logins = cmdutil.Invoked(ctx).LoginsFor(s.Flag, func() *route.Logins { return f.newLogins(ctx, env, s.Targets, only != "", needsRoot) })
 		host = s.logins.Host
 	}
@@ -67,8 +68,17 @@ func (f *Flags) Reach(ctx context.Context, env cmdutil.Environment) (Selection, 
 	for i, t := range s.Targets {
 		s.Targets[i].Way = &route.Way{Memory: memory, Server: *t.Server, Timeout: f.Timeout, OnlySSH: only != "",
 			Host: func(ctx context.Context) (transport.Host, error) { return host(ctx, *t.Server) }}
+		if t.borrowsKey() {
+			s.Targets[i].Way.ReadKey = hostread.Key
+			s.Targets[i].TLS = s.Targets[i].Way.Secure(t.TLS)
+		}
 	}
 	return s, nil
+}
+
+// borrowsKey reports whether a target of an inventory needs a client certificate that neither a flag nor the inventory names.
+func (t Target) borrowsKey() bool {
+	return t.TLS != nil && t.TLS.GetClientCertificate == nil && hostread.LendsKey(*t.Server)
 }
 
 // ReachHosts is [Flags.Reach] for a command that may also need [Selection.Machine] or [Selection.Host].

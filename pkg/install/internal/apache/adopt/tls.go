@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/authority"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
@@ -34,7 +34,7 @@ func (e *Ensemble) readStores() {
 		return
 	}
 	dir := ".zkctl/tls/" + url.PathEscape(e.members[0].address()+"-"+e.members[0].securePort())
-	ca, cert := dir+"/ca.pem", dir+"/client.pem"
+	ca := dir + "/ca.pem"
 	e.Files = make(map[string][]byte)
 	for _, m := range e.members {
 		pair, _, _ := m.store("ssl.keyStore.")      // without it, the authorities of the others must do
@@ -49,18 +49,20 @@ func (e *Ensemble) readStores() {
 			m.tls.add("tls", "insecureSkipVerify", "true", "")
 			warn("%s: zkctl's commands will not verify this server, because its certificate has no subjectAltName for it", m.name)
 		}
-		switch key, err := x509.MarshalPKCS8PrivateKey(own.PrivateKey); {
-		case !strings.EqualFold(cmp.Or(m.in.Setting("ssl.clientAuth"), "need"), "need"):
-		case err != nil || !admits(trusted, own):
-			warn("%s: clients need a certificate, and that of %s is not valid as one: set tls.cert and tls.key", m.name, e.first.name)
-		default:
-			e.Files[cert] = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), authority.EncodeCerts(chainOf(own))...)
-			m.tls.add("tls", "cert", "~/"+cert, "")
+		if strings.EqualFold(cmp.Or(m.in.Setting("ssl.clientAuth"), "need"), "need") {
+			if other := e.refusedBy(trusted); other != nil {
+				warn("%s: clients need a certificate, and that of %s is not valid as one: set tls.cert and tls.key", m.name, other.name)
+			}
 		}
 	}
-	if e.Files[cert] != nil {
-		warn("clients need a certificate, so ~/%s has a copy of the private key of %s; to do without, set tls.cert to your own and delete that file", cert, e.first.name)
-	}
+}
+
+// refusedBy returns a member whose certificate these authorities do not admit for a client, or nil. Commands show that of any member.
+func (e *Ensemble) refusedBy(trusted []*x509.Certificate) *member {
+	return lists.First(e.members, func(m *member) bool {
+		pair, _, _ := m.store("ssl.keyStore.") // commands go on to another host
+		return pair.Leaf != nil && !admits(trusted, pair)
+	})
 }
 
 // chainOf returns the certificates of a key.

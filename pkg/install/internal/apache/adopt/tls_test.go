@@ -1,7 +1,6 @@
 package adopt
 
 import (
-	"crypto/tls"
 	"fmt"
 	"strings"
 	"testing"
@@ -21,7 +20,7 @@ func TestFilesForTLS(t *testing.T) {
 		"no client certificate": {"ssl.clientAuth=want", "a", ca, "ca", ""},
 		"another name":          {"ssl.clientAuth=none", "*.example", ca, "ca serverName", ""},
 		"only a common name":    {"ssl.clientAuth=none", "", ca, "ca insecureSkipVerify", "will not verify"},
-		"a client certificate":  {"", "a", ca, "ca cert", "a copy of the private key"},
+		"a client certificate":  {"", "a", ca, "ca", ""},
 		"of another authority":  {"", "a", other, "ca", "set tls.cert"},
 	} {
 		m := &member{name: "a", line: config.Server{Addresses: []config.Address{{Host: "a"}}}}
@@ -37,9 +36,10 @@ func TestFilesForTLS(t *testing.T) {
 		if strings.Join(keys, " ") != c.keys || len(e.tlsWarnings) != min(len(c.warning), 1) || !strings.Contains(fmt.Sprint(e.tlsWarnings), c.warning) {
 			t.Errorf("%s: got %v and %v", name, keys, e.tlsWarnings)
 		}
-		client := e.Files[".zkctl/tls/a-2281/client.pem"]
-		if _, err := tls.X509KeyPair(client, client); (err == nil) != strings.Contains(c.keys, "cert") {
-			t.Errorf("%s: the copy of the key: %v", name, err)
+		for file, text := range e.Files {
+			if strings.Contains(string(text), "PRIVATE KEY") {
+				t.Errorf("%s: %s has a private key", name, file)
+			}
 		}
 	}
 }

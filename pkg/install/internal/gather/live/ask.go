@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostread"
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
@@ -31,6 +32,9 @@ func (pr *Prober) Way(v inventory.Server) (way *route.Way, address string) {
 			}
 			return m.Host, nil
 		}}
+	if hostread.LendsKey(v) {
+		way.ReadKey = hostread.Key
+	}
 	if v.Connection == inventory.ConnectLocal {
 		return way, spec.LocalEndpoint(v)
 	}
@@ -70,6 +74,7 @@ func (pr *Prober) Status(ctx context.Context, v inventory.Server) fourletter.Sta
 	conf, err := spec.ClientTLS(v)
 	status := fourletter.Unasked(address, err)
 	if err == nil {
+		_, _ = way.Key(ctx) // before the time runs; the handshake reports an error
 		asking, cancel := context.WithTimeout(ctx, spec.DirectTimeout+way.Timeout)
 		defer cancel()
 		status = statusFrom(address, func(word string) ([]byte, error) { return way.Ask(asking, conf, address, word) })
