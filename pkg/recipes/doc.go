@@ -16,6 +16,9 @@
 //	Semaphore    kazoo's Semaphore
 //	Lead         Curator's LeaderLatch and LeaderSelector; kazoo's Election
 //
+// Any other ephemeral child of the path may stand for a holder with another recipe. A request waits until those of other
+// sessions are gone. It cannot keep such a program from starting later.
+//
 // # ACLs
 //
 // New znodes get the ACL of their parent, see [client.Client.InheritACLs]. [client.Config].ACLs gives them another one.

@@ -89,26 +89,30 @@ func (q *queuer) wait(ctx context.Context, try bool) error {
 		list := contenders(children)
 		before, found := blocker(list, q.id, q.shared)
 		own := q.own(children)
-		switch {
-		case !found:
-			if err := q.join(ctx); err != nil {
+		var other string
+		if before == "" || !found { // at the head of the queue, and before the request disturbs another recipe
+			if other, err = stranger(ctx, q.c, q.path, children, contenderName); err != nil {
 				return err
 			}
-			continue
+		}
+		switch {
+		case other != "":
+			err = giveWay(ctx, q.c, other, own, try)
+		case !found:
+			err = q.join(ctx)
 		case slices.ContainsFunc(list, func(c contender) bool { return c.id == q.id && !c.ordered() }):
 			return fmt.Errorf("%s: %w", q.path, ErrNumbersUsedUp)
 		case len(own) != len(q.names): // somebody has deleted one, so some libraries would not wait for this request
-			if err := remove(ctx, q.c, own); err != nil {
-				return err
-			}
-			continue
+			err = remove(ctx, q.c, own)
 		case before == "":
 			q.nodes = own
 			return nil
 		case try:
 			return ErrTaken
+		default:
+			err = awaitDeletion(ctx, q.c, zpath.Child(q.path, before))
 		}
-		if err := awaitDeletion(ctx, q.c, zpath.Child(q.path, before)); err != nil {
+		if err != nil {
 			return err
 		}
 	}

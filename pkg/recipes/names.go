@@ -11,7 +11,7 @@ import (
 	"strings"
 )
 
-// recipe says which znodes a request makes. Each client waits only for the names that it knows, and ignores the others.
+// recipe says which znodes a request makes. Other libraries wait only for the names that they know.
 type recipe struct {
 	names  []string
 	shared bool

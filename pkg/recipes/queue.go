@@ -66,14 +66,12 @@ func Unknown(ctx context.Context, c *client.Client, path string) ([]Request, err
 	if err != nil {
 		return nil, err
 	}
-	var nodes []string
+	nodes, err := otherNodes(ctx, c, path, children, func(name string) bool { return contenderName.MatchString(name) || leaseName.MatchString(name) })
+	if err != nil {
+		return nil, err
+	}
 	if stat.EphemeralOwner != 0 {
 		nodes = append(nodes, path)
-	}
-	for _, name := range children {
-		if !contenderName.MatchString(name) && !leaseName.MatchString(name) {
-			nodes = append(nodes, zpath.Child(path, name))
-		}
 	}
 	var out []Request
 	for _, node := range nodes {

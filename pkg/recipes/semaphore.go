@@ -1,6 +1,7 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
@@ -34,46 +36,79 @@ func Semaphore(ctx context.Context, c *client.Client, path string, slots int, o 
 	}
 	lease := zpath.Child(path, q.id)
 	for {
+		if err := awaitSlot(ctx, c, path, slots, o.Try); err != nil {
+			return nil, err
+		}
+		other, err := q.takeSlot(ctx, lease)
+		if err == nil && other != "" {
+			if err = giveWay(ctx, c, other, []string{lease}, o.Try); err == nil {
+				continue
+			}
+		}
+		var h *Hold
+		if err == nil {
+			h, err = hold(ctx, c, []string{lease}, o)
+		}
+		if err != nil {
+			dropLease(c, lease)
+		}
+		return h, err
+	}
+}
+
+// awaitSlot waits until a slot is free.
+func awaitSlot(ctx context.Context, c *client.Client, path string, slots int, try bool) error {
+	for {
 		children, _, w, err := c.ChildrenW(ctx, path)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		if len(children) < slots {
-			w.Close()
-			break
-		}
-		if o.Try {
-			w.Close()
-			return nil, ErrTaken
-		}
-		select {
-		case <-w.Events():
-			err = c.Err()
-		case <-ctx.Done():
-			err = context.Cause(ctx)
+		full, err := isFull(ctx, c, path, children, slots)
+		switch {
+		case err != nil, !full:
+		case try:
+			err = ErrTaken
+		default:
+			select {
+			case <-w.Events():
+				err = c.Err()
+			case <-ctx.Done():
+				err = context.Cause(ctx)
+			}
 		}
 		w.Close()
-		if err != nil {
-			return nil, err
+		if err != nil || !full {
+			return err
 		}
 	}
-	for {
-		// If somebody has deleted the request for the lock, another client may use the free slot.
-		_, err := c.Multi(ctx, client.CheckOp(q.nodes[0], client.AnyVersion), client.CreateOp(lease, o.Data, client.Ephemeral, asEntry))
-		if lostAnswer(ctx, err) {
-			continue
-		}
-		if err != nil && !errors.Is(err, client.ErrNodeExists) { // it exists if the answer to the first attempt was lost
-			dropLease(c, lease)
-			return nil, err
-		}
-		h, err := hold(ctx, c, []string{lease}, o)
-		if err != nil {
-			dropLease(c, lease)
-			return nil, err
-		}
-		return h, nil
+}
+
+// isFull reports whether sessions have all slots.
+func isFull(ctx context.Context, c *client.Client, path string, children []string, slots int) (bool, error) {
+	leases := lists.Filter(children, leaseName.MatchString)
+	if len(leases) < slots {
+		return false, nil
 	}
+	owners, err := ownersOf(ctx, c, lists.Map(leases, func(name string) string { return zpath.Child(path, name) }))
+	return len(lists.Filter(owners, func(owner int64) bool { return owner != 0 })) >= slots, err
+}
+
+// takeSlot creates a lease, and returns a [stranger] beside it. It looks afterwards, so that it sees one that came at the same time.
+func (q *queuer) takeSlot(ctx context.Context, lease string) (other string, err error) {
+	// If somebody has deleted the request for the lock, another client may use the free slot.
+	ops := []client.Op{client.CheckOp(q.nodes[0], client.AnyVersion), client.CreateOp(lease, q.data, client.Ephemeral, asEntry)}
+	_, err = q.c.Multi(ctx, ops...)
+	for lostAnswer(ctx, err) {
+		_, err = q.c.Multi(ctx, ops...)
+	}
+	if err != nil && !errors.Is(err, client.ErrNodeExists) { // it exists if the answer to the first attempt was lost
+		return "", err
+	}
+	children, _, err := q.c.Children(ctx, zpath.Parent(lease))
+	if err != nil {
+		return "", err
+	}
+	return stranger(ctx, q.c, zpath.Parent(lease), children, leaseName)
 }
 
 // dropLease removes a lease that may exist.
@@ -110,15 +145,18 @@ func ensureSlots(ctx context.Context, c *client.Client, path string, slots int) 
 func (q *queuer) waitForSlots(ctx context.Context, path string, slots int, try bool) error {
 	for {
 		err := q.wait(ctx, try)
-		if !errors.Is(err, ErrTaken) {
+		if !errors.Is(err, ErrTaken) || errors.Is(err, errStranger) {
 			return err
 		}
 		children, _, err := q.c.Children(ctx, path)
 		if err != nil {
 			return err
 		}
-		if len(children) >= slots {
-			return ErrTaken
+		if full, err := isFull(ctx, q.c, path, children, slots); err != nil || full {
+			return cmp.Or(err, ErrTaken)
+		}
+		if other, err := stranger(ctx, q.c, path, children, leaseName); err != nil || other != "" {
+			return cmp.Or(err, errStranger)
 		}
 		select { // the owner of the lock is about to take a slot
 		case <-time.After(20 * time.Millisecond):

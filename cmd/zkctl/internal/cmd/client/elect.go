@@ -70,7 +70,6 @@ func (o *electOptions) runCommand(ctx context.Context, path string, argv []strin
 		if err != nil {
 			return lockFailed(ctx, path, err)
 		}
-		warnOfUnknown(ctx, o.env, c, path)
 		notifySystemd(o.env, sd.SdNotifyReady)
 		status, err := s.run(hold, lockVariables(hold, path)...)
 		closeClient(o.env, c)

@@ -174,7 +174,6 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		return lockFailed(ctx, path, err)
 	}
 	defer closeClient(o.env, c)
-	warnOfUnknown(ctx, o.env, c, path)
 	free := time.Now().Add(o.atLeast)
 	notifySystemd(o.env, sd.SdNotifyReady)
 	status, err := s.run(hold, lockVariables(hold, path)...)

@@ -17,8 +17,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
-	"github.com/zkctl/zkctl/internal/shellquote"
-	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/recipes"
 )
 
@@ -112,15 +110,4 @@ func printQueue(w io.Writer, to ui.Screen, list []QueueReport) error {
 	}
 	_, err := t.Write(w, to)
 	return err
-}
-
-// warnOfUnknown warns if sessions use path with a recipe that zkctl does not know. They do not wait for its lock.
-func warnOfUnknown(ctx context.Context, env cmdutil.Environment, c *client.Client, path string) {
-	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond) // the command must not wait for a warning
-	defer cancel()
-	list, _ := recipes.Unknown(ctx, c, path)
-	if slices.ContainsFunc(list, func(r recipes.Request) bool { return r.Session != 0 }) {
-		fmt.Fprintf(env.Stderr, "zkctl: warning: other programs use %s with a recipe that zkctl does not know, and are not excluded; zkctl lock ls %s shows them\n",
-			ui.PlainText(path), shellquote.Word(path))
-	}
 }
