@@ -6,11 +6,13 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/server/certname"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/tlsconf"
 )
@@ -41,13 +43,13 @@ func (e *Ensemble) readStores() {
 		_, trusted, _ := m.store("ssl.trustStore.") // a server that asks for no certificate needs none
 		e.Files[ca] = append(e.Files[ca], authority.EncodeCerts(append(chainOf(pair), trusted...))...)
 		m.tls.add("tls", "ca", "~/"+ca, "")
-		switch leaf := pair.Leaf; {
-		case leaf == nil || m.assumed != nil || leaf.VerifyHostname(cmp.Or(m.client, m.address())) == nil:
-		case len(leaf.DNSNames) > 0:
-			m.tls.add("tls", "serverName", strings.Replace(leaf.DNSNames[0], "*", m.name, 1), "")
-		default:
+		switch name, verifies := m.verifiedName(pair, trusted); {
+		case pair.Leaf == nil || m.assumed != nil:
+		case !verifies:
 			m.tls.add("tls", "insecureSkipVerify", "true", "")
-			warn("%s: zkctl's commands will not verify this server, because its certificate has no subjectAltName for it", m.name)
+			warn("%s: zkctl's commands will not verify this server, because its certificate has no valid host name", m.name)
+		case name != "":
+			m.tls.add("tls", "serverName", name, "")
 		}
 		if strings.EqualFold(cmp.Or(m.in.Setting("ssl.clientAuth"), "need"), "need") {
 			if other := e.refusedBy(trusted); other != nil {
@@ -55,6 +57,31 @@ func (e *Ensemble) readStores() {
 			}
 		}
 	}
+}
+
+// hostLike matches the names that a client may send in its handshake.
+var hostLike = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?$`)
+
+// verifiedName returns the name with which clients can verify the member's certificate, or "" if that is its address.
+func (m *member) verifiedName(pair tls.Certificate, trusted []*x509.Certificate) (name string, verifies bool) {
+	leaf, address := pair.Leaf, cmp.Or(m.client, m.address())
+	switch {
+	case leaf == nil:
+		return "", false
+	case leaf.VerifyHostname(address) == nil:
+		return "", true
+	case len(leaf.DNSNames) > 0:
+		return strings.Replace(leaf.DNSNames[0], "*", m.name, 1), true
+	case len(leaf.IPAddresses) > 0:
+		name = leaf.IPAddresses[0].String()
+	case hostLike.MatchString(leaf.Subject.CommonName):
+		name = leaf.Subject.CommonName
+	default:
+		return "", false
+	}
+	rule := certname.Rule{Roots: x509.NewCertPool(), Host: name}
+	rule.Roots.AppendCertsFromPEM(authority.EncodeCerts(append(chainOf(pair), trusted...)))
+	return name, rule.Verify(chainOf(pair)) == nil
 }
 
 // refusedBy returns a member whose certificate these authorities do not admit for a client, or nil. Commands show that of any member.
