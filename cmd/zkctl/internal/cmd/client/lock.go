@@ -49,9 +49,9 @@ type Holder struct {
 	Command string `json:"command"`
 }
 
-// newHolder describes this process. The command line is visible to all who can read the znode, so secrets in it are left out.
+// newHolder describes this process. All who can read the znode see this, so it has the program without its arguments.
 func newHolder(argv []string) Holder {
-	h := Holder{PID: os.Getpid(), Command: strings.TrimPrefix((&cmdutil.Invocation{Args: argv}).String(), "zkctl ")}
+	h := Holder{PID: os.Getpid(), Command: argv[0]}
 	h.Host, _ = os.Hostname()
 	h.User = strconv.Itoa(os.Getuid())
 	if u, err := user.Current(); err == nil {
