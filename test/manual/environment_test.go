@@ -73,7 +73,7 @@ func variables() []variableGroup {
 		}},
 		{"Set for your commands", "", [][2]string{
 			{"ZKCTL_LOCK_TOKEN", "for the command of `lock` and `elect`: a 64-bit number that is [greater for each later holder](../scripts.md#when-a-lock-is-lost)"},
-			{"ZKCTL_LOCK_PATH", "for the same command: the path of the lock. A `zkctl lock` inside it warns if it would wait for that lock"},
+			{"ZKCTL_LOCK_PATH", "for the same command: the path of the lock. A `zkctl lock` inside it exits 8 if it would wait for that lock"},
 			{"ZKCTL_BACKUP_FILE", "for the command of `backup.copy` in the inventory: the path of the [new backup](../backup.md#copy-backups-elsewhere)"},
 			{"NEW FILE", "for `--check` of `config render`: the new file, and the one that it will replace"},
 		}},

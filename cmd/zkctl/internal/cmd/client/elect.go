@@ -65,6 +65,9 @@ func (o *electOptions) runCommand(ctx context.Context, path string, argv []strin
 		c, hold, err := s.acquire(ctx, 0, func(ctx context.Context, later bool) (*client.Client, error) {
 			return reopen(ctx, o.env, &o.client, o.timeout, again || later)
 		}, func(ctx context.Context, c *client.Client) (*recipes.Hold, error) {
+			if heldOutside(ctx, o.env, c, path, false) {
+				return nil, errNested
+			}
 			return recipes.Lead(ctx, c, path, request)
 		})
 		if err != nil {

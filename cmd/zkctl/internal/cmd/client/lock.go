@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/user"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -152,14 +153,13 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		return err
 	}
 	defer s.close()
-	if o.env.Getenv("ZKCTL_LOCK_PATH") == path && !o.shared && o.slots == 0 && !o.try && !o.skip {
-		fmt.Fprintf(o.env.Stderr, "zkctl: warning: an outer zkctl holds %s; if that is in the same ensemble, this one waits for it without end\n", ui.PlainText(path))
-	}
 	request := recipes.Options{Data: newHolder(argv).data(), Try: o.try || o.skip, Renewed: s.renew}
 	c, hold, err := s.acquire(ctx, o.wait, func(ctx context.Context, again bool) (*client.Client, error) {
 		return reopen(ctx, o.env, &o.client, o.timeout, again)
 	}, func(ctx context.Context, c *client.Client) (*recipes.Hold, error) {
 		switch {
+		case o.slots == 0 && !request.Try && heldOutside(ctx, o.env, c, path, o.shared):
+			return nil, errNested
 		case o.slots > 0:
 			return recipes.Semaphore(ctx, c, path, o.slots, request)
 		case o.shared:
@@ -182,6 +182,20 @@ func (o *lockOptions) runCommand(ctx context.Context, path string, argv []string
 		err = s.wait(context.WithoutCancel(ctx), pause(rest))
 	}
 	return finished("the lock "+path, status, err)
+}
+
+// errNested is the error of a command that would wait for the zkctl which runs it.
+var errNested = fmt.Errorf("%w: an outer zkctl holds it until this command ends", recipes.ErrTaken)
+
+// heldOutside reports whether a request would wait for the hold in [lockVariables].
+func heldOutside(ctx context.Context, env cmdutil.Environment, c *client.Client, path string, shared bool) bool {
+	if env.Getenv("ZKCTL_LOCK_PATH") != path {
+		return false
+	}
+	queue, _ := recipes.Queue(ctx, c, path) // the request reports the error
+	return slices.ContainsFunc(queue, func(r recipes.Request) bool {
+		return r.Ahead == 0 && (!shared || !r.Shared) && strconv.FormatInt(r.Token, 10) == env.Getenv("ZKCTL_LOCK_TOKEN")
+	})
 }
 
 // lockVariables returns the environment variables that tell a command about its lock.
