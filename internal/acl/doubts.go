@@ -16,15 +16,24 @@ func HasHash(id string) bool {
 	return err == nil && slices.Contains([]int{20, 28, 32, 48, 64}, len(hash))
 }
 
-// Doubts returns a warning for each entry of a typed ACL that no client can match. users are all users of the scheme sasl, or nil
-// if they are unknown. The warnings contain no password.
+// ParseTyped is [Parse] for an ACL of a command line. It refuses a digest without a hash: no login matches that, and the servers
+// would store a password there as it is.
+func ParseTyped(text string) ([]client.ACL, error) {
+	list, err := Parse(text)
+	for _, a := range list {
+		if name, _, named := strings.Cut(a.ID.ID, ":"); a.ID.Scheme == "digest" && named && !HasHash(a.ID.ID) {
+			return nil, fmt.Errorf("the ACL has no hash after digest:%s, so no login would match it; log in as %[1]s and write auth::%s", name, Letters(a.Perms))
+		}
+	}
+	return list, err
+}
+
+// Doubts returns a warning for each entry of a typed ACL that no client can match yet. users are all users of the scheme sasl, or
+// nil if they are unknown.
 func Doubts(list []client.ACL, users []string) (warnings []string) {
 	for _, a := range list {
-		switch name, _, named := strings.Cut(a.ID.ID, ":"); {
-		case a.ID.Scheme == "digest" && named && !HasHash(a.ID.ID):
-			warnings = append(warnings, fmt.Sprintf("the ACL has no hash after digest:%s, so no login matches it, and a password there is stored as it is; "+
-				"log in as %[1]s and write auth::%s", name, Letters(a.Perms)))
-		case a.ID.Scheme == "sasl" && users != nil && !slices.Contains(users, a.ID.ID):
+		if a.ID.Scheme == "sasl" && users != nil && !slices.Contains(users, a.ID.ID) {
+			name, _, _ := strings.Cut(a.ID.ID, ":") // a password may follow
 			warnings = append(warnings, fmt.Sprintf("the ACL names sasl:%s, but auth.users has only %s", name, strings.Join(users, ", ")))
 		}
 	}

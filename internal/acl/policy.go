@@ -19,7 +19,7 @@ func NewPolicy(text string) (client.ACLPolicy, error) {
 	if text == "inherit" {
 		return policy(nil), nil
 	}
-	list, err := Parse(text)
+	list, err := ParseTyped(text)
 	if err != nil {
 		return nil, fmt.Errorf("%w; inherit takes the ACL of the parent", err)
 	}

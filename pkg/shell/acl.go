@@ -42,7 +42,7 @@ func aclCommands() []command.Command {
 
 // parseACL reads the ACL of a command line.
 func parseACL(text string) ([]client.ACL, error) {
-	list, err := acls.Parse(text)
+	list, err := acls.ParseTyped(text)
 	if err != nil {
 		return nil, command.Usagef("%w", err)
 	}

@@ -60,8 +60,8 @@ func TestPrintValue(t *testing.T) {
 
 func TestParseACL(t *testing.T) {
 	for text, want := range map[string][]client.ACL{
-		"world:anyone:cdrwa":               {{Perms: client.PermAll, ID: client.ID{Scheme: "world", ID: "anyone"}}},
-		"world:anyone:r,digest:ann:x=:rw":  {{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}}, {Perms: client.PermRead | client.PermWrite, ID: client.ID{Scheme: "digest", ID: "ann:x="}}},
+		"world:anyone:cdrwa": {{Perms: client.PermAll, ID: client.ID{Scheme: "world", ID: "anyone"}}},
+		"world:anyone:r,digest:ann:fTfrmGyVdDbMvUUXUcXMYMlnOPM=:rw": {{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}}, {Perms: client.PermRead | client.PermWrite, ID: client.ID{Scheme: "digest", ID: "ann:fTfrmGyVdDbMvUUXUcXMYMlnOPM="}}},
 		"x509:CN=a,O=b:r":                  {{Perms: client.PermRead, ID: client.ID{Scheme: "x509", ID: "CN=a,O=b"}}},
 		"auth::c":                          {{Perms: client.PermCreate, ID: client.ID{Scheme: "auth"}}},
 		"world:anyone:":                    {{ID: client.ID{Scheme: "world", ID: "anyone"}}},
