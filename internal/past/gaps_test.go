@@ -12,7 +12,9 @@ import (
 // leaders is a snapshot whose leader tells no ends of epochs.
 type leaders struct{ modelSnapshot }
 
-func (leaders) EpochEnds() []int64 { return nil }
+func (leaders) EpochEnds() []int64 { return []int64{} }
+
+func (leaders) HistoryIDs() (own, sent uint64) { return 0, 0 }
 
 // rolled returns an ensemble whose servers were away in the given groups, and have each returned with a snapshot.
 func rolled(t *testing.T, groups ...[]int) *ensemble {

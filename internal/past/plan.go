@@ -369,9 +369,9 @@ func (t *timeline) lastChange(ctx context.Context, base file, c contents, first 
 	return m, err
 }
 
-// exact reports whether the last change in a base is known. The end of a snapshot that came from a leader says nothing
-// about that.
+// exact reports whether the last change in a base is known. The end of a snapshot that came from a leader of Apache
+// ZooKeeper says nothing about that.
 func (t *timeline) exact(base file, c contents) bool {
 	i, found := t.find(base.zxid)
-	return c.empty && base.zxid == 0 || c.closed && found && t.runs[i].logged
+	return c.exact || c.empty && base.zxid == 0 || c.closed && found && t.runs[i].logged
 }

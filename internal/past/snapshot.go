@@ -136,6 +136,7 @@ func filterSnapshot(ctx context.Context, r *bufio.Reader, sc scope, w *bufio.Wri
 type contents struct {
 	last   int64  // the last change that it is known to have; at least the zxid in its name
 	closed bool   // its end says which is the last change
+	exact  bool   // a leader of zkctl has sent it, so it has no change after its name
 	empty  bool   // no transaction has changed a znode
 	digest uint64 // of its znodes, if that was asked for
 }
@@ -167,7 +168,7 @@ func (f *files) examine(ctx context.Context, snap file, withDigest bool) (c cont
 	if errors.Is(err, tree.ErrMalformed) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = fmt.Errorf("snapshot %s: %w: %w", snap.path, storage.ErrCorrupt, err)
 	}
-	c.empty, c.closed = c.last == 0 && !changedACL, info.DigestZxid != 0
+	c.empty, c.closed, c.exact = c.last == 0 && !changedACL, info.DigestZxid != 0, info.Exact
 	c.last = max(c.last, snap.zxid, info.DigestZxid)
 	if counter(info.LastZxid) != 0 {
 		c.last = max(c.last, info.LastZxid)

@@ -13,12 +13,8 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/zab"
 )
 
-// history gives quorum access to old transactions in the log, for learners. It returns nil
-// if learners must get a snapshot instead (snapshotSizeFactor).
+// history gives quorum access to old transactions in the log, for learners.
 func (s *Server) history() quorum.History {
-	if s.cfg.SnapshotSizeFactor < 0 {
-		return nil
-	}
 	return logHistory{s.store, s.cfg.SnapshotSizeFactor, filepath.Join(s.cfg.DataDir, storage.VersionDir)}
 }
 
@@ -28,14 +24,20 @@ type logHistory struct {
 	dir    string // the version-2 of dataDir
 }
 
-// EpochEnds returns the last zxids of the earlier epochs, for a learner that gets a snapshot.
+// EpochEnds returns the last zxids of the earlier epochs, for a learner that gets a snapshot. Earlier releases have noted
+// only those after which a log file begins.
 func (h logHistory) EpochEnds() []int64 {
-	return slices.Sorted(maps.Values(storage.EpochStarts(disk.OS{}, h.dir)))
+	ends := slices.AppendSeq(h.store.EpochEnds(), maps.Values(storage.EpochStarts(disk.OS{}, h.dir)))
+	slices.Sort(ends)
+	return slices.Compact(ends)
 }
 
 // Past implements [quorum.History]. As in ZKDatabase.java, the limit is a share of the size
-// of the latest snapshot; 0 means no limit.
+// of the latest snapshot; 0 means no limit, and less that learners always get a snapshot.
 func (h logHistory) Past(zxid zab.Zxid) (quorum.HistoryReader, error) {
+	if h.factor < 0 {
+		return nil, fmt.Errorf("%w: snapshotSizeFactor is below 0", zab.ErrNotFromLog)
+	}
 	reader, err := h.store.OpenHistory(int64(zxid))
 	if errors.Is(err, storage.ErrPurged) {
 		err = fmt.Errorf("%w: %w", zab.ErrNotFromLog, err)

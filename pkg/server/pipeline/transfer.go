@@ -93,7 +93,7 @@ func (p *Pipeline) Install(s quorum.Staged, zxid zab.Zxid) error {
 	// compare its digest with the log that follows.
 	var snap storage.Snapshotter = t.Snapshot()
 	if r, ok := s.(*received); ok {
-		snap = leadersSnapshot{snap, r.epochEnds}
+		p.View(func(own *tree.Tree) { snap = leadersSnapshot{snap, r.epochEnds, own.HistoryID(), t.HistoryID()} })
 	}
 	if err := p.store.Install(snap, nil); err != nil {
 		return fmt.Errorf("save the leader's snapshot of %v: %w", zxid, err)
@@ -150,10 +150,13 @@ func treeIn(s quorum.Staged) *tree.Tree {
 // leadersSnapshot is a logwalk.FromLeader.
 type leadersSnapshot struct {
 	storage.Snapshotter
-	epochEnds []int64
+	epochEnds     []int64
+	ownID, sentID uint64
 }
 
 func (s leadersSnapshot) EpochEnds() []int64 { return s.epochEnds }
+
+func (s leadersSnapshot) HistoryIDs() (own, sent uint64) { return s.ownID, s.sentID }
 
 // MembersIn implements [quorum.Machine].
 func (p *Pipeline) MembersIn(s quorum.Staged) string {

@@ -25,11 +25,13 @@ func appendEpochEnds(b []byte, ends []int64) []byte {
 	return b
 }
 
-func epochEndsIn(data []byte) (ends []int64) {
+// epochEndsIn returns nil only if the leader has told nothing.
+func epochEndsIn(data []byte) []int64 {
 	d := jute.NewDecoder(data)
 	if d.Int() != epochEndsMark {
 		return nil
 	}
+	ends := []int64{}
 	for zxid := d.Long(); d.Err() == nil && len(ends) < mostEpochEnds; zxid = d.Long() {
 		ends = append(ends, zxid)
 	}

@@ -72,7 +72,29 @@ func (k *archiver) begin() error {
 	if k.begun || k.in.to == "" {
 		return nil
 	}
-	k.begun, k.dirty = true, true
+	k.begun = true
+	if err := k.describe(); err != nil || k.disabled {
+		return err
+	}
+	if k.in.from != "" {
+		return nil // a restore moves all files and needs no links
+	}
+	if _, err := k.s.fs.Stat(filepath.Join(k.s.snapDir, OriginName)); err == nil {
+		if err := k.link(filepath.Join(k.s.snapDir, OriginName)); err != nil {
+			return err
+		}
+	} else if !notExist(err) {
+		return err
+	}
+	if k.in.verb == verbTruncate || k.in.keep != 0 {
+		return k.linkBase()
+	}
+	return nil
+}
+
+// describe creates the directories, each with its description.
+func (k *archiver) describe() error {
+	k.dirty = true
 	k.info = k.s.replacedInfo(k.in)
 	for _, dir := range k.s.dirs() {
 		aside := replacedDir(dir, k.in.to)
@@ -91,18 +113,38 @@ func (k *archiver) begin() error {
 			return err
 		}
 	}
-	if k.in.from != "" {
-		return nil // a restore moves all files and needs no links
+	return nil
+}
+
+// dropUnused removes the directories of an installation that did not take place, unless they have a snapshot or a log.
+func (k *archiver) dropUnused() error {
+	if k.in.to == "" {
+		return nil
 	}
-	if _, err := k.s.fs.Stat(filepath.Join(k.s.snapDir, OriginName)); err == nil {
-		if err := k.link(filepath.Join(k.s.snapDir, OriginName)); err != nil {
+	var paths []string
+	for _, dir := range k.s.dirs() {
+		aside := replacedDir(dir, k.in.to)
+		infos, err := k.s.fs.ReadDir(aside)
+		if err != nil && !notExist(err) {
 			return err
 		}
-	} else if !notExist(err) {
-		return err
+		for _, in := range infos {
+			if kind, _ := ParseName(in.Name); kind != KindOther {
+				return nil
+			}
+			paths = append(paths, filepath.Join(aside, in.Name))
+		}
+		paths = append(paths, aside)
 	}
-	if k.in.verb == verbTruncate || k.in.keep != 0 {
-		return k.linkBase()
+	for _, path := range paths {
+		if err := k.s.fs.Remove(path); err != nil && !notExist(err) {
+			return err
+		}
+	}
+	for _, dir := range k.s.dirs() {
+		if err := k.s.fs.SyncDir(filepath.Dir(dir)); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -46,7 +46,8 @@
 //	digest    zxid (8) | version (4) | digest (8), and another seal
 //	last zxid zxid (8), and another seal
 //
-// The last two parts are optional (FileSnap.java, since 3.6 and 3.9).
+// The last two parts are optional (FileSnap.java, since 3.6 and 3.9). Apache ZooKeeper never reads the
+// dbid, so it is "zk-exact" in a snapshot from a leader of zkctl: see SnapshotInfo.Exact.
 //
 // # Guarantees
 //

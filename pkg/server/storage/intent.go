@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -28,7 +29,7 @@ import (
 // history yet, and in the intents of older releases, which deleted the files.
 //
 // An installation may keep the committed part of the files. That is not in the line, so that earlier releases can read
-// it, but in the description in to, which is written before the first file is changed.
+// it, but in the description in to, which is written before the snapshot.
 type intent struct {
 	verb              string
 	zxid, limit, last int64
@@ -37,6 +38,7 @@ type intent struct {
 
 	base *NamedFile // the newest snapshot up to zxid; not part of the file
 	keep int64      // an installation keeps the history up to it, or none with 0; not part of the file
+	ends []int64    // of the epochs in the snapshot that is installed; not part of the file
 }
 
 // kept returns the zxid up to which the former history stays.
@@ -231,6 +233,9 @@ func (s *Store) execute(k *archiver) error {
 			return fmt.Errorf("the snapshot that was being installed cannot be read: %w; let this server copy the state from the leader: zkctl server rejoin", err)
 		}
 		if path == "" {
+			if err := k.dropUnused(); err != nil {
+				return err
+			}
 			return s.removeIntent()
 		}
 	}
@@ -239,6 +244,8 @@ func (s *Store) execute(k *archiver) error {
 			return err
 		}
 	}
+	s.keepReached(in.kept())
+	s.setEpochEnds(slices.Concat(s.reached.ends, in.ends), in.zxid)
 	if err := s.writeReached(in.zxid, 0); err != nil {
 		return err
 	}

@@ -25,15 +25,18 @@ const reachedLimit = 1 << 20 // in bytes
 // reached is the minimum that must be on disk: the history up to last, and the log file that was
 // created after it. For each log file that begins an epoch it also has the last zxid before that
 // file. Without it, missing transactions before an epoch would go unnoticed, because any epoch can
-// follow any other.
+// follow any other. The lines for log.0, which never exists, have the ends of epochs that are
+// known whatever the files are: see [Store.EpochEnds]. Earlier releases drop them.
 //
 //	0x100000009 log.200000001
 //	log.100000001 after 0x0
 //	log.200000001 after 0x100000009
+//	log.0 after 0x100000009
 type reached struct {
 	last        int64
 	log         int64 // first zxid of the file; 0 means none
 	epochStarts []epochStart
+	ends        []int64
 }
 
 // epochStart is a log file that begins an epoch, and the last zxid before it.
@@ -48,6 +51,9 @@ func (r reached) String() string {
 	for _, a := range r.epochStarts {
 		fmt.Fprintf(&b, "\n%s after 0x%x", LogName(a.log), a.last)
 	}
+	for _, end := range r.ends {
+		fmt.Fprintf(&b, "\n%s after 0x%x", LogName(0), end)
+	}
 	return b.String()
 }
 
@@ -57,8 +63,11 @@ func parseReached(text string) (r reached, err error) {
 		switch {
 		case i > 0:
 			var last int64
-			_, err = fmt.Sscanf(line, "log.%x after 0x%x", &log, &last)
-			r.epochStarts = append(r.epochStarts, epochStart{int64(log), last})
+			if _, err = fmt.Sscanf(line, "log.%x after 0x%x", &log, &last); log == 0 {
+				r.ends = append(r.ends, last)
+			} else {
+				r.epochStarts = append(r.epochStarts, epochStart{int64(log), last})
+			}
 		case strings.Contains(line, " "):
 			_, err = fmt.Sscanf(line, "0x%x log.%x", &r.last, &log)
 			r.log = int64(log)
@@ -128,7 +137,8 @@ const recoveryHint = logwalk.Remedy
 // writeReached makes it durable that the history up to last is on disk and, if log is not 0, a log
 // file of that name with only a header.
 func (s *Store) writeReached(last, log int64) error {
-	r := reached{last: max(last, 0), log: log}
+	s.setEpochEnds(s.reached.ends, last)
+	r := reached{last: max(last, 0), log: log, ends: s.reached.ends}
 	_, logs, err := s.list()
 	if err != nil {
 		return err
@@ -141,21 +151,35 @@ func (s *Store) writeReached(last, log int64) error {
 	if log&0xffffffff == 1 {
 		r.epochStarts = append(r.epochStarts, epochStart{log, r.last})
 	}
-	s.reached = r
+	s.setReached(r)
 	if err := disk.WriteAtomic(s.fs, s.reachedPath(), addChecksum(reachedName, r.String()), 0o644); err != nil {
 		return fmt.Errorf("write %s: %w", s.reachedPath(), err)
 	}
 	return nil
 }
 
+// setReached takes the lock for [Store.EpochEnds].
+func (s *Store) setReached(r reached) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reached = r
+}
+
+// keepReached forgets what is noted about the history after a zxid.
+func (s *Store) keepReached(zxid int64) {
+	s.reached.epochStarts = slices.DeleteFunc(s.reached.epochStarts, func(a epochStart) bool { return a.log > zxid })
+	s.setEpochEnds(s.reached.ends, zxid)
+}
+
 // loadReached reads the file. If another server has used the directory since, its contents are
 // obsolete and it is removed.
 func (s *Store) loadReached() error {
 	r, found, err := s.readReached()
-	s.reached = r
+	s.setReached(r)
 	if err != nil || !found || !s.apacheWrote() {
 		return err
 	}
+	s.setEpochEnds(nil, 0)
 	s.reached.last, s.reached.log = 0, 0
 	if err := s.fs.Remove(s.reachedPath()); err != nil {
 		return fmt.Errorf("remove %s: %w", s.reachedPath(), err)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,7 +95,9 @@ func (p *replay) replayFile(l *LogReader, f NamedFile, newest bool) error {
 // replayRecords replays all records of a file.
 func (p *replay) replayRecords(l *LogReader) error {
 	defer p.apply()
+	own := filepath.Base(l.path) == LogName(p.s.reached.log) // a log of Apache ZooKeeper may have abandoned proposals
 	for {
+		before := l.last
 		rec, err := l.Next()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -104,6 +107,9 @@ func (p *replay) replayRecords(l *LogReader) error {
 		}
 		if err := p.replayRecord(rec, l); err != nil {
 			return err
+		}
+		if own {
+			p.s.noteEpochEnds(cmp.Or(before, p.s.reached.last), rec)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 const (
 	snapshotMagic      = 0x5A4B534E // "ZKSN"
 	snapshotHeaderSize = 16
+	exactMark          = 0x7A6B2D6578616374 // "zk-exact", as the dbid: see SnapshotInfo.Exact
 	gzSuffix           = ".gz"
 	snappySuffix       = ".snappy"
 
@@ -39,6 +40,8 @@ type SnapshotInfo struct {
 	Path string
 	Zxid int64 // in its name
 	Size int64 // of the file, in bytes
+	// Exact is true if a leader of zkctl has sent it. Unlike one from Apache ZooKeeper, it has no change after Zxid.
+	Exact bool
 	// HasDigest is true if the file has the digest of the tree after DigestZxid. Digest is valid
 	// only if DigestVersion is 2.
 	HasDigest     bool
@@ -239,6 +242,7 @@ func parseSnapshot(r *bufio.Reader, info *SnapshotInfo, contents func() error) e
 	if m := binary.BigEndian.Uint32(h[:]); m != snapshotMagic {
 		return fmt.Errorf("it starts with 0x%x, not with ZKSN", m)
 	}
+	info.Exact = binary.BigEndian.Uint64(h[8:]) == exactMark
 	if err := contents(); err != nil {
 		return err
 	}

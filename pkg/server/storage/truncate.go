@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -80,20 +79,30 @@ func (s *Store) Install(snap Snapshotter, digest *uint64) error {
 }
 
 func (s *Store) install(snap Snapshotter, digest *uint64) error {
-	keep := s.committedBefore(snap)
+	var keep int64
+	var told []int64
+	if sent, ok := snap.(logwalk.FromLeader); ok {
+		keep, told = s.committedBefore(sent, snap.Zxid()), sent.EpochEnds()
+	}
 	if keep != 0 && keep == s.last { // no file changes, so there is no intent
 		s.clearLastSnapshot()
 		if _, err := s.putSnapshot(snap, digest, s.generation.Load()); err != nil {
 			return err
 		}
+		s.setEpochEnds(slices.Concat(s.reached.ends, told), snap.Zxid())
 		return s.writeReached(snap.Zxid(), 0)
 	}
-	in, err := s.beginIntent(intent{verb: verbInstall, zxid: snap.Zxid(), keep: keep})
+	in, err := s.beginIntent(intent{verb: verbInstall, zxid: snap.Zxid(), keep: keep, ends: told})
 	if err != nil {
 		return err
 	}
 	s.clearLastSnapshot()
 	k := &archiver{s: s, in: in}
+	if keep != 0 { // after a crash, only the description says what stays
+		if err := k.describe(); err != nil {
+			return err
+		}
+	}
 	if err := k.linkSnapshots(); err != nil {
 		return err
 	}
@@ -101,21 +110,6 @@ func (s *Store) install(snap Snapshotter, digest *uint64) error {
 		return err
 	}
 	return s.execute(k)
-}
-
-// committedBefore returns the zxid up to which the files are known to be a part of the history in a snapshot, or 0.
-// Only the number of the history shows that equal zxids mean equal transactions, and Apache's leaders send none.
-func (s *Store) committedBefore(snap Snapshotter) int64 {
-	sent, fromLeader := snap.(logwalk.FromLeader)
-	o := s.origin
-	same := o.Database != 0 && o.Database != math.MaxUint64 && o.Proposed == 0 && !o.Alone
-	if !fromLeader || !same || !s.o.Member || s.rejoin || s.last >= snap.Zxid() {
-		return 0
-	}
-	if epochOf(s.last) != epochOf(snap.Zxid()) && int32(s.last) == 0 { // nothing shows that this epoch had a quorum
-		return 0
-	}
-	return max(logwalk.Committed(s.last, snap.Zxid(), sent.EpochEnds()), 0)
 }
 
 func (s *Store) clearLastSnapshot() {

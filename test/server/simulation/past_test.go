@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"math/rand"
+	"path/filepath"
 	"slices"
 
 	"github.com/zkctl/zkctl/internal/past"
+	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/tree"
 	"github.com/zkctl/zkctl/pkg/server/txn"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -55,6 +57,51 @@ func (w *world) pastIsCommitted(seed int64) {
 		}
 		w.saw("past: not committed")
 	}
+}
+
+// logsAreCommitted checks what the servers have kept through all truncations and snapshots: each record that one of them
+// has passed is of the history, and so is each end of an epoch that it would tell a learner.
+func (w *world) logsAreCommitted() {
+	if w.reached["fault: files damaged"] > 0 {
+		return
+	}
+	next := map[int64]int64{} // by the committed zxids
+	for i, p := range w.history.order {
+		next[int64(p.Zxid)] = int64(w.history.order[min(i+1, len(w.history.order)-1)].Zxid)
+	}
+	for _, s := range w.servers {
+		if s.pipe == nil || !s.place.Serving {
+			continue
+		}
+		for _, zxid := range s.logged() {
+			if zxid <= s.pipe.LastZxid() && next[zxid] == 0 {
+				w.fault("%d has kept %#x, which was not committed", s.sid, zxid)
+			}
+		}
+		for _, end := range s.store.EpochEnds() {
+			if next[end] == 0 || next[end] == end+1 {
+				w.fault("%d says that an epoch has ended with %#x", s.sid, end)
+			}
+		}
+	}
+}
+
+// logged returns the zxids in the logs.
+func (s *server) logged() (zxids []int64) {
+	fsys, dir := s.diskCopy(), filepath.Join(dataDir, storage.VersionDir)
+	_, logs, _ := storage.List(fsys, dir) // the server has just used them
+	for _, f := range logs {
+		l, err := storage.OpenLogOn(fsys, filepath.Join(dir, f.Name))
+		if err != nil {
+			s.fault("%d: %v", s.sid, err)
+			continue
+		}
+		for rec, err := l.Next(); err == nil; rec, err = l.Next() {
+			zxids = append(zxids, rec.Zxid)
+		}
+		l.Close()
+	}
+	return zxids
 }
 
 func sameAsHistory(got *past.Tree, history []zab.Proposal) (err error) {

@@ -593,8 +593,8 @@ func (s *server) receive(from *snapshot) bool {
 		s.fault("%d cannot read the leader's snapshot: %v", s.sid, err)
 		return false
 	}
-	if takes, ok := staged.(interface{ TakeEpochEnds([]int64) }); ok && len(from.bytes)%3 > 0 { // a leader may have purged them
-		var ends []int64
+	if takes, ok := staged.(interface{ TakeEpochEnds([]int64) }); ok && len(from.bytes)%3 > 0 { // not every leader tells them
+		ends := []int64{}
 		for i := 1; i < len(from.history); i++ {
 			if end := from.history[i-1].Zxid; end.Epoch() != from.history[i].Zxid.Epoch() {
 				ends = append(ends, int64(end))

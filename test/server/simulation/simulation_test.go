@@ -165,6 +165,7 @@ func play(seed int64, trace func(string, ...any), reached *coverage) error {
 			w.pastIsCommitted(seed)
 		}
 		w.replacedIsWhole()
+		w.logsAreCommitted()
 	}
 	if len(w.faults) > 0 {
 		return errors.New(strings.Join(w.faults[:min(len(w.faults), 5)], "\n  "))
