@@ -17,13 +17,13 @@ type DumpOptions struct {
 // keeps one record in memory. It returns findings about unreadable parts: a torn end, which the
 // newest file of a killed server may have, damage, or that there are no transactions.
 // After damage it continues with the next file. An error is one of the disk or of visit.
-func Dump(ctx context.Context, logs []string, o DumpOptions, visit func(*Entry) error) ([]Finding, error) {
-	ends, err := newLogScanner(ctx, Files{Logs: logs})
+func Dump(ctx context.Context, files Files, o DumpOptions, visit func(*Entry) error) ([]Finding, error) {
+	ends, err := newLogScanner(ctx, files)
 	if err != nil {
 		return nil, err
 	}
 	defer ends.fs.Close()
-	logs = ends.logs
+	logs := ends.logs
 	sizes, any := make([]int64, len(logs)), false
 	for i, path := range logs {
 		_, size, err := ends.scan(i, func(at int64, rec storage.Record) error {

@@ -19,6 +19,7 @@ import (
 type logScanner struct {
 	ctx      context.Context
 	fs       *held.Files
+	files    Files
 	logs     []string
 	findings []Finding
 	last     int64 // zxid of the last record that was read, of all files
@@ -27,7 +28,7 @@ type logScanner struct {
 // newLogScanner holds the files of a server that may be running, until the caller closes its fs. If a purge has just
 // removed a log, it leaves out the earlier ones too.
 func newLogScanner(ctx context.Context, files Files) (*logScanner, error) {
-	e := &logScanner{ctx: ctx, fs: held.On(disk.OS{}), logs: files.Logs, findings: []Finding{}}
+	e := &logScanner{ctx: ctx, fs: held.On(disk.OS{}), files: files, logs: files.Logs, findings: []Finding{}}
 	for _, path := range files.Snapshots {
 		_, _ = e.fs.Hold(path) // if it is needed, reading it reports the error
 	}
@@ -96,9 +97,17 @@ func (e *logScanner) checkNext(zxid int64) {
 		return
 	}
 	f := &e.findings[len(e.findings)-1]
-	if f.Grade == Note && f.What != removedMeanwhile && f.Zxid == Zxid(e.last) && zxid > e.last && !storage.Follows(e.last, zxid) {
+	if f.Grade != Note || f.What == removedMeanwhile || f.Zxid != Zxid(e.last) || zxid <= e.last || storage.Follows(e.last, zxid) {
+		return
+	}
+	switch {
+	case slices.ContainsFunc(e.files.Snapshots, func(path string) bool { return storage.Follows(parseFile(path).zxid, zxid) }): // from a leader
+	case e.files.DataDir:
 		f.Grade, f.Do = Damage, adviceDamage
 		f.What += fmt.Sprintf("; transactions are missing: the next file goes on with %v", Zxid(zxid))
+	default:
+		f.Grade, f.Do = Unknown, AdviceDataDir
+		f.What += fmt.Sprintf("; the next file goes on with %v, and %s", Zxid(zxid), mayBeCovered)
 	}
 }
 

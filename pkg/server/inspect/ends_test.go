@@ -56,7 +56,7 @@ func TestDumpOfDamagedFiles(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := copied(t, "apache-3.9")
 			c.damage(t, dir)
-			logs := find(t, storage.KindLog, dir).Logs
+			logs := find(t, storage.KindLog, dir)
 			txns := 0
 			findings, err := Dump(t.Context(), logs, DumpOptions{Filter: c.filter}, func(*Entry) error { txns++; return nil })
 			if err != nil || txns != c.txns {
@@ -107,7 +107,7 @@ func TestDumpWithoutTransactions(t *testing.T) {
 		{"tickTime=2000\ninitLimit=10\n", "damage the file's header is not that of a log"},
 	} {
 		path := testutil.WriteFile(t, filepath.Join(dir, "log.1"), c.text, 0o644)
-		findings, err := Dump(t.Context(), []string{path}, DumpOptions{}, func(*Entry) error { return nil })
+		findings, err := Dump(t.Context(), Files{Logs: []string{path}}, DumpOptions{}, func(*Entry) error { return nil })
 		testutil.Must(t, err)
 		wantFindings(t, findings, c.want)
 		r, err := VerifyLogs(t.Context(), Files{Logs: []string{path}}, VerifyOptions{})

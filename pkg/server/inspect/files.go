@@ -48,6 +48,8 @@ type Files struct {
 	Logs      []string
 	// Dir is true if an argument was a directory. The files must then form one history.
 	Dir bool
+	// DataDir is true if all snapshots of the server are among them. Otherwise a gap in the logs cannot be judged.
+	DataDir bool
 }
 
 // Find resolves arguments. A file has the given kind, whatever its name. A directory (dataDir,
@@ -75,6 +77,7 @@ func findOn(fsys disk.FS, kind storage.Kind, args ...string) (Files, error) {
 		if err != nil {
 			return Files{}, err
 		}
+		out.DataDir = out.DataDir || len(s) > 0 || len(l) == 0 || hasSmallFiles(fsys, filepath.Dir(l[0].path))
 		snaps, logs = append(snaps, s...), append(logs, l...)
 	}
 	out.Snapshots, out.Logs = paths(snaps), paths(logs)
@@ -85,6 +88,14 @@ func findOn(fsys disk.FS, kind storage.Kind, args ...string) (Files, error) {
 		return Files{}, fmt.Errorf("%w: no snapshot (snapshot.*) in %s", ErrNoFiles, strings.Join(args, " or "))
 	}
 	return out, nil
+}
+
+// hasSmallFiles reports whether a version-2 directory has files that a server keeps beside its snapshots.
+func hasSmallFiles(fsys disk.FS, dir string) bool {
+	return slices.ContainsFunc(append(storage.EpochNames(), storage.ReachedName), func(name string) bool {
+		_, err := fsys.Stat(filepath.Join(dir, name))
+		return err == nil
+	})
 }
 
 // zxidFile is a file and the zxid in its name.

@@ -38,7 +38,7 @@ func TestDumpAsApache(t *testing.T) {
 			for _, m := range told.FindAllStringSubmatch(javaTool(t, "org.apache.zookeeper.server.persistence.TxnLogToolkit", "-d", path), -1) {
 				want = append(want, strings.Join(m[1:4], " ")+" "+strings.TrimSuffix(m[4], "Txn"))
 			}
-			_, err := Dump(t.Context(), []string{path}, DumpOptions{}, func(e *Entry) error {
+			_, err := Dump(t.Context(), Files{Logs: []string{path}}, DumpOptions{}, func(e *Entry) error {
 				got = append(got, fmt.Sprintf("%v 0x%x %v %s", e.Session, e.Cxid, e.Zxid, e.Type))
 				return nil
 			})

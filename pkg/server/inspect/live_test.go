@@ -52,7 +52,7 @@ func TestLogChangesWhileItIsRead(t *testing.T) {
 			l := newLiveLog(t)
 			testutil.Must(t, l.write(5, 10))
 			read := 0
-			findings, err := Dump(t.Context(), find(t, storage.KindLog, l.dir).Logs, DumpOptions{}, func(*Entry) error {
+			findings, err := Dump(t.Context(), find(t, storage.KindLog, l.dir), DumpOptions{}, func(*Entry) error {
 				if read++; read == 1 {
 					return act(l)
 				}
@@ -74,7 +74,7 @@ func TestLogsArePurgedWhileTheyAreRead(t *testing.T) {
 	testutil.Must(t, os.Remove(files.Logs[1]))
 	wantFindings(t, verify(t, files).Findings, "note as by a purge")
 	read := 0
-	_, err := Dump(t.Context(), files.Logs[2:], DumpOptions{}, func(*Entry) error {
+	_, err := Dump(t.Context(), Files{Logs: files.Logs[2:]}, DumpOptions{}, func(*Entry) error {
 		read++
 		return os.RemoveAll(files.Logs[3])
 	})

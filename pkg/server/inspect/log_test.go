@@ -51,7 +51,7 @@ func TestDumpOfJavaLogs(t *testing.T) {
 		t.Run(release, func(t *testing.T) {
 			files := find(t, storage.KindLog, filepath.Join("../storage/testdata", release))
 			var b strings.Builder
-			findings, err := Dump(t.Context(), files.Logs, DumpOptions{Data: true}, func(e *Entry) error {
+			findings, err := Dump(t.Context(), files, DumpOptions{Data: true}, func(e *Entry) error {
 				fmt.Fprintf(&b, "%s+%d %v\n", filepath.Base(e.File), e.Offset, e)
 				return nil
 			})
@@ -229,7 +229,7 @@ func rename(t *testing.T, from, to string) {
 }
 
 func TestStats(t *testing.T) {
-	s, err := Stats(t.Context(), find(t, storage.KindLog, "../storage/testdata/apache-3.9").Logs, Filter{}, 1, 2)
+	s, err := Stats(t.Context(), find(t, storage.KindLog, "../storage/testdata/apache-3.9"), Filter{}, 1, 2)
 	testutil.Must(t, err)
 	if s.Txns != 16 || s.First != 1 || s.Last != 16 || s.Failed != 1 || s.Rate < 111 || s.Peak != 16 {
 		t.Errorf("%+v", s)

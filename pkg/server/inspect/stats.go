@@ -43,11 +43,11 @@ const maxNames = 1 << 16
 
 // Stats counts the transactions of log files by type, by the first depth names of the path, and by
 // session. top limits the length of the last two lists (0: no limit).
-func Stats(ctx context.Context, logs []string, f Filter, depth, top int) (*LogStats, error) {
+func Stats(ctx context.Context, files Files, f Filter, depth, top int) (*LogStats, error) {
 	s := &LogStats{Epochs: []int64{}}
 	types, prefixes, sessions := counter{}, counter{}, counter{}
 	second, inSecond := int64(0), int64(0)
-	findings, err := Dump(ctx, logs, DumpOptions{Filter: f}, func(e *Entry) error {
+	findings, err := Dump(ctx, files, DumpOptions{Filter: f}, func(e *Entry) error {
 		s.add(e)
 		types.add(e.Type, e.Bytes)
 		sessions.add(e.Session.String(), e.Bytes)

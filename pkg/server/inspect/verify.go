@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -15,9 +16,10 @@ type Grade string
 
 // The grades.
 const (
-	Note   Grade = "note"   // unusual, but harmless
-	Torn   Grade = "torn"   // the next start of a server cuts it; nothing acknowledged is lost
-	Damage Grade = "damage" // a server refuses to start, or has lost transactions
+	Note    Grade = "note"    // unusual, but harmless
+	Torn    Grade = "torn"    // the next start of a server cuts it; nothing acknowledged is lost
+	Unknown Grade = "unknown" // a gap that a snapshot may cover; it takes the data directory to tell
+	Damage  Grade = "damage"  // a server refuses to start, or has lost transactions
 )
 
 // Finding describes a problem at one place.
@@ -62,7 +64,8 @@ type LogReport struct {
 
 // VerifyOptions configure VerifyLogs.
 type VerifyOptions struct {
-	NoDigests bool // skip the digests, which need the tree in memory
+	NoDigests bool     // skip the digests, which need the tree in memory
+	ReplayOn  []string // the snapshots for the digests, if not those of the files
 }
 
 // Worst returns the highest grade of the findings, or "" if there are none.
@@ -70,19 +73,17 @@ func (r *LogReport) Worst() Grade { return Worst(r.Findings) }
 
 // Worst returns the highest grade in a list, or "" if it is empty.
 func Worst(list []Finding) Grade {
-	var w Grade
-	for _, f := range list {
-		if f.Grade == Damage || w != Damage && f.Grade == Torn || w == "" {
-			w = f.Grade
+	for _, g := range []Grade{Damage, Unknown, Torn, Note} {
+		if slices.ContainsFunc(list, func(f Finding) bool { return f.Grade == g }) {
+			return g
 		}
 	}
-	return w
+	return ""
 }
 
 // verifier checks a history that spans several files.
 type verifier struct {
 	*logScanner
-	files    Files
 	report   LogReport
 	started  bool // there was a record
 	digest   *digestCheck
@@ -99,9 +100,12 @@ func VerifyLogs(ctx context.Context, files Files, o VerifyOptions) (*LogReport, 
 		return nil, err
 	}
 	defer scanner.fs.Close()
-	v := &verifier{logScanner: scanner, files: files}
+	v := &verifier{logScanner: scanner}
 	v.recorded, _ = files.recorded(v.fs) // the logs can be checked without it
 	if !o.NoDigests {
+		if o.ReplayOn != nil {
+			files.Snapshots = o.ReplayOn
+		}
 		v.digest = newDigestCheck(files, v.recorded)
 	}
 	for i, path := range v.logs {
@@ -147,7 +151,11 @@ func (v *verifier) record(in *LogFile, at int64, rec storage.Record) error {
 	return nil
 }
 
+// AdviceDataDir is the remedy for a gap that cannot be judged.
+const AdviceDataDir = "run it again with both directories: the dataDir of zoo.cfg, and then its dataLogDir"
+
 const (
+	mayBeCovered = "only the data directory shows whether a snapshot has the transactions in between"
 	adviceTorn   = "nothing: the server cuts it at its next start"
 	adviceDamage = "in an ensemble: zkctl server rejoin --config zoo.cfg --yes; a server alone: restore a backup, or zkctl txnlog cut at the last good zxid and lose what follows"
 )
@@ -170,6 +178,8 @@ func (v *verifier) checkOrder(in *LogFile, at, zxid int64) {
 		v.add(Damage, in.File, at, fmt.Sprintf("zxids go back from %v to %v", Zxid(v.last), Zxid(zxid)), adviceDamage)
 	case v.coveredBySnapshot(zxid):
 		v.add(Note, in.File, at, fmt.Sprintf("zxids go on with %v after %v; a snapshot has the transactions in between", Zxid(zxid), Zxid(v.last)), "")
+	case !v.files.DataDir:
+		v.add(Unknown, in.File, at, fmt.Sprintf("zxids go on with %v after %v; %s", Zxid(zxid), Zxid(v.last), mayBeCovered), AdviceDataDir)
 	default:
 		v.add(Damage, in.File, at, fmt.Sprintf("transactions are missing between %v and %v", Zxid(v.last), Zxid(zxid)), adviceDamage)
 	}

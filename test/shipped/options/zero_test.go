@@ -89,7 +89,7 @@ func TestDefaults(t *testing.T) {
 	tree.New(tree.Options{})
 	install.LogReporter{}.Report(install.Event{})
 	must(t, errors.Join(errOf(auth.New(auth.Config{})), transport.NewDialer(transport.Options{}).Close()))
-	must(t, errOf(inspect.Dump(ctx, nil, inspect.DumpOptions{}, nil)))
+	must(t, errOf(inspect.Dump(ctx, inspect.Files{}, inspect.DumpOptions{}, nil)))
 	_, _ = inspect.VerifyLogs(ctx, inspect.Files{}, inspect.VerifyOptions{})
 	_, _ = inspect.Create(ctx, inspect.CreateOptions{})
 

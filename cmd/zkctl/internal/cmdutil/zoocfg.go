@@ -84,6 +84,20 @@ func Faulty(op string, err error) error {
 // ZooCfgOf returns the zoo.cfg of the server that uses a data directory, or "" if it is neither the one that the
 // environment names nor at the default place of an installation.
 func (e Environment) ZooCfgOf(dataDir string) string {
+	file, _ := e.serverWith(dataDir, func(cfg *config.Config) string { return cfg.DataDir })
+	return file
+}
+
+// DataDirOf returns the data directory of the server that uses a log directory. It is "" as for [Environment.ZooCfgOf].
+func (e Environment) DataDirOf(logDir string) string {
+	if _, cfg := e.serverWith(logDir, func(cfg *config.Config) string { return cfg.DataLogDir }); cfg != nil {
+		return cfg.DataDir
+	}
+	return ""
+}
+
+// serverWith returns the zoo.cfg in which a setting is a directory, or the parent of a version-2.
+func (e Environment) serverWith(dir string, setting func(*config.Config) string) (string, *config.Config) {
 	var files []string
 	if named, ok := e.ZooCfg(); ok {
 		files = append(files, named)
@@ -92,21 +106,21 @@ func (e Environment) ZooCfgOf(dataDir string) string {
 		found, _ := filepath.Glob(pattern) // the patterns are valid
 		files = append(files, found...)
 	}
-	if filepath.Base(dataDir) == storage.VersionDir {
-		dataDir = filepath.Dir(dataDir)
+	if filepath.Base(dir) == storage.VersionDir {
+		dir = filepath.Dir(dir)
 	}
-	is, err := os.Stat(dataDir)
+	is, err := os.Stat(dir)
 	if err != nil {
-		return ""
+		return "", nil
 	}
 	for _, file := range files {
 		cfg, _, _ := config.Load(file) // other mistakes in it do not matter
 		if cfg == nil {
 			continue
 		}
-		if has, err := os.Stat(cfg.DataDir); err == nil && os.SameFile(has, is) {
-			return file
+		if has, err := os.Stat(setting(cfg)); err == nil && os.SameFile(has, is) {
+			return file, cfg
 		}
 	}
-	return ""
+	return "", nil
 }

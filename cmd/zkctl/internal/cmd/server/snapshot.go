@@ -146,7 +146,7 @@ func snapshotVerify(env cmdutil.Environment) *cli.Command {
 		Name: "verify", Usage: "check the checksum, every znode and the digest", ArgsUsage: "FILE... | DATADIR",
 		Flags: []cli.Flag{o.output.Flag()},
 		Action: func(c *cli.Context) error {
-			files, err := findFiles(c, storage.KindSnapshot)
+			files, err := findFiles(c, o.env, storage.KindSnapshot)
 			if err != nil {
 				return err
 			}
@@ -312,7 +312,7 @@ func (o *snapshotOptions) create(c *cli.Context) error {
 	if o.fromMemory != "" {
 		return o.createFromMemory(c)
 	}
-	files, err := findFiles(c, storage.KindOther)
+	files, err := findFiles(c, o.env, storage.KindOther)
 	if err != nil {
 		return err
 	}
@@ -338,8 +338,11 @@ func (o *snapshotOptions) create(c *cli.Context) error {
 		return &problem.Problem{Op: "snapshot create", Err: fmt.Errorf("there is no directory %s", o.dir), Do: "create it first, or name another with --to"}
 	}
 	made, err := inspect.Create(c.Context, opts)
+	if errors.Is(err, storage.ErrCorrupt) && !files.DataDir {
+		return errNoDataDir(c)
+	}
 	if err != nil {
-		return &problem.Problem{Op: "snapshot create", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + " shows the last valid transaction; --zxid stops there"}
+		return &problem.Problem{Op: "snapshot create", Err: err, Do: verifyCommand(c) + " shows the last valid transaction; --zxid stops there"}
 	}
 	err = o.output.Print(o.env.Stdout, made, func(w io.Writer) error {
 		_, err := fmt.Fprintf(w, "%s: %d znodes at %v, %s; %d transactions on top of %s\n", made.File, made.Znodes, made.Zxid, humanize.Size(made.Bytes), made.Replayed, cmp.Or(made.Base, "an empty tree"))

@@ -23,6 +23,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/jsontext"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/events"
@@ -103,18 +104,41 @@ func txnTypes() []string {
 }
 
 // findFiles resolves the arguments of a command.
-func findFiles(c *cli.Context, kind storage.Kind) (inspect.Files, error) {
+func findFiles(c *cli.Context, env cmdutil.Environment, kind storage.Kind) (inspect.Files, error) {
 	if !c.Args().Present() {
 		return inspect.Files{}, cmdutil.Usagef("%s: name files, or a data directory", cmdutil.CommandPath(c))
 	}
 	if err := readable(c.Args().Slice()); err != nil {
 		return inspect.Files{}, &problem.Problem{Op: commandName(c), Err: err, Do: "save it as a file first; it is read in more than one place"}
 	}
-	files, err := inspect.Find(kind, c.Args().Slice()...)
+	files, err := inspect.Find(kind, withDataDir(env, c.Args().Slice())...)
 	if err != nil {
 		return files, notFound(c, err, "name files, or the dataDir (and dataLogDir) of a zoo.cfg")
 	}
 	return files, nil
+}
+
+// withDataDir puts the data directory before a log directory that is named alone, if a zoo.cfg on this host has both.
+func withDataDir(env cmdutil.Environment, args []string) []string {
+	if len(args) != 1 || !lacksDataDir(args) {
+		return args
+	}
+	if dir := env.DataDirOf(args[0]); dir != "" && !lacksDataDir([]string{dir}) {
+		return []string{dir, args[0]}
+	}
+	return args
+}
+
+// lacksDataDir reports whether none of some directories is known to be a data directory, or one cannot be read.
+func lacksDataDir(dirs []string) bool {
+	files, _ := inspect.Find(storage.KindOther, dirs...) // the command reports that
+	return !files.DataDir
+}
+
+// errNoDataDir replaces an error that logs without their snapshots may cause. Its advice would be for damaged data.
+func errNoDataDir(c *cli.Context) error {
+	return cmdutil.Usagef("%s: there are logs but no snapshot in %s, and the logs alone do not lead there; %s",
+		commandName(c), strings.Join(c.Args().Slice(), " and "), inspect.AdviceDataDir)
 }
 
 // readable returns an error for arguments that are neither a file nor a directory, such as a pipe.
@@ -153,7 +177,7 @@ func txnlogDump(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			files, err := findFiles(c, storage.KindLog)
+			files, err := findFiles(c, env, storage.KindLog)
 			if err != nil {
 				return err
 			}
@@ -166,7 +190,7 @@ func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect
 	w := bufio.NewWriterSize(o.env.Stdout, 64<<10)
 	enc := jsontext.Encoder(o.output.Stream(w))
 	terminal := ui.ScreenOf(o.env).Terminal
-	findings, err := inspect.Dump(ctx, files.Logs, d, func(e *inspect.Entry) error {
+	findings, err := inspect.Dump(ctx, files, d, func(e *inspect.Entry) error {
 		if o.output.Structured() {
 			return enc.Encode(e)
 		}
@@ -192,7 +216,7 @@ func (o *txnlogOptions) dump(ctx context.Context, files inspect.Files, d inspect
 func reportFindings(stderr io.Writer, findings []inspect.Finding) error {
 	for _, f := range findings {
 		fmt.Fprintln(stderr, "zkctl:", f)
-		if f.Grade == inspect.Damage && f.Do != "" {
+		if f.Grade != inspect.Torn && f.Do != "" {
 			fmt.Fprintf(stderr, "  try: %s\n", f.Do)
 		}
 	}
@@ -209,18 +233,20 @@ func txnlogVerify(env cmdutil.Environment) *cli.Command {
 			o.output.Flag(),
 		},
 		Action: func(c *cli.Context) error {
-			files, err := findFiles(c, storage.KindLog)
+			files, err := findFiles(c, env, storage.KindLog)
 			if err != nil {
 				return err
 			}
+			opts := inspect.VerifyOptions{NoDigests: o.noDigests}
 			if list := o.snapshots.Value(); len(list) > 0 {
 				more, err := inspect.Find(storage.KindSnapshot, list...)
 				if err != nil {
 					return &problem.Problem{Op: "txnlog verify", Err: err, Do: "name a snapshot with --snapshot, or a directory with some"}
 				}
-				files.Snapshots = more.Snapshots
+				opts.ReplayOn = more.Snapshots
+				files.Snapshots, files.DataDir = slices.Concat(more.Snapshots, files.Snapshots), more.DataDir || files.DataDir
 			}
-			r, err := inspect.VerifyLogs(c.Context, files, inspect.VerifyOptions{NoDigests: o.noDigests})
+			r, err := inspect.VerifyLogs(c.Context, files, opts)
 			if err != nil {
 				return err
 			}
@@ -237,6 +263,8 @@ func verdict(g inspect.Grade) error {
 	switch g {
 	case inspect.Damage:
 		return cmdutil.ExitError(cmdutil.ExitFailed)
+	case inspect.Unknown:
+		return cmdutil.ExitError(cmdutil.ExitUsage)
 	case inspect.Torn:
 		return cmdutil.ExitError(cmdutil.ExitDegraded)
 	}
@@ -288,6 +316,8 @@ func gradeText(g inspect.Grade) string {
 	switch g {
 	case inspect.Damage:
 		return "damaged"
+	case inspect.Unknown:
+		return "cannot be judged without the data directory"
 	case inspect.Torn:
 		return "whole but for a torn end"
 	}
@@ -300,7 +330,7 @@ func writeFindings(w io.Writer, list []inspect.Finding, to ui.Screen) {
 		switch f.Grade {
 		case inspect.Damage:
 			tone = ui.ToneBad
-		case inspect.Torn:
+		case inspect.Torn, inspect.Unknown:
 			tone = ui.ToneWarn
 		}
 		fmt.Fprintln(w, to.Paint(tone, f.String()))
@@ -323,11 +353,11 @@ func txnlogStats(env cmdutil.Environment) *cli.Command {
 			if err != nil {
 				return err
 			}
-			files, err := findFiles(c, storage.KindLog)
+			files, err := findFiles(c, env, storage.KindLog)
 			if err != nil {
 				return err
 			}
-			s, err := inspect.Stats(c.Context, files.Logs, f, o.depth, o.top)
+			s, err := inspect.Stats(c.Context, files, f, o.depth, o.top)
 			if err != nil {
 				return err
 			}
@@ -387,24 +417,33 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	case !o.yes && !o.dryRun:
 		return cmdutil.Usagef("txnlog cut loses transactions: look with --dry-run first, then confirm with --yes")
 	}
-	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), DryRun: true})
-	if err == nil && r.Lost > 0 && isWhole(c.Context, c.Args().Slice()) {
+	dirs := withDataDir(o.env, c.Args().Slice())
+	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: dirs, DryRun: true})
+	if err == nil && r.Lost > 0 && isWhole(c.Context, dirs) {
 		fmt.Fprintf(o.env.Stderr, "warning: the log is whole, so the server needs no cut to start. The cut drops %s that may have been acknowledged\n",
 			humanize.Count(r.Lost, "transaction"))
 	}
 	if err == nil && !o.dryRun {
-		r, err = inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: c.Args().Slice(), Now: time.Now()})
+		r, err = inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: dirs, Now: time.Now()})
 	}
-	for _, dir := range c.Args().Slice() { // even a dry run creates the lock files
+	for _, dir := range dirs { // even a dry run creates the lock files
 		err = cmp.Or(err, keepOwner(dir))
 	}
-	if r == nil {
-		return &problem.Problem{Op: "txnlog cut", Err: err, Do: "zkctl txnlog verify " + shellquote.Path(c.Args().First()) + "; nothing was changed"}
+	if errors.Is(err, storage.ErrCorrupt) && lacksDataDir(dirs) {
+		return errNoDataDir(c)
 	}
-	if file := o.env.ZooCfgOf(c.Args().First()); file != "" && !o.dryRun && r.Snapshots+r.Logs+len(r.Shortened) > 0 {
+	if r == nil {
+		return &problem.Problem{Op: "txnlog cut", Err: err, Do: verifyCommand(c) + "; nothing was changed"}
+	}
+	if file := o.env.ZooCfgOf(dirs[0]); file != "" && !o.dryRun && r.Snapshots+r.Logs+len(r.Shortened) > 0 {
 		hostrun.RecordHere(c.Context, o.env, file, fmt.Sprintf("cut %s after %v", humanize.Count(r.Lost, "transaction"), r.Zxid), err)
 	}
 	return errors.Join(o.output.Print(o.env.Stdout, r, func(w io.Writer) error { return writeCutReport(w, r) }), err)
+}
+
+// verifyCommand returns the command that checks the files which the arguments name.
+func verifyCommand(c *cli.Context) string {
+	return "zkctl txnlog verify " + strings.Join(lists.Map(c.Args().Slice(), shellquote.Path), " ")
 }
 
 // keepOwner is chownLikeDataDir for a path that names a data directory or its version-2. It leaves any other path alone.
