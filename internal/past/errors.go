@@ -18,10 +18,11 @@ type TooEarlyError struct {
 	// Replaced are the times at which all data of the host were replaced, oldest first.
 	Replaced []Replacement `json:"replaced,omitempty"`
 
-	host   string
-	joins  []join   // that other hosts must confirm for the earliest point
-	damage []string // of the files of the host
-	gaps   [][]gap  // of each host that was asked for changes
+	host    string
+	joins   []join   // that other hosts must confirm for the earliest point
+	damage  []string // of the files of the host
+	gaps    [][]gap  // of each host that was asked for changes
+	skipped []string // the notes about hosts that failed otherwise
 }
 
 // orBackup is the remedy if the hosts cannot answer. It is worded for znode log too, which reads no backup.
@@ -39,12 +40,25 @@ func (e *TooEarlyError) EarliestTime() string {
 // Advice says where the missing history went, or how to keep more of it.
 func (e *TooEarlyError) Advice() string {
 	for _, r := range e.Replaced {
-		if e.Asked.isTime() && e.Asked.Time.Before(r.When) || !e.Asked.isTime() && e.Asked.Zxid <= r.Last {
+		if !e.Asked.IsZero() && (e.Asked.isTime() && e.Asked.Time.Before(r.When) || !e.Asked.isTime() && e.Asked.Zxid <= r.Last) {
 			when := r.When.Local().Format(time.RFC3339) //nolint:gosmopolitan // for a person
 			return fmt.Sprintf("the data were replaced at %s (%s), and the former files are in %s on %s", when, r.Why, r.Dir, e.host)
 		}
 	}
+	if last := e.beforeGap(); last != 0 {
+		return fmt.Sprintf("the hosts that were read have a gap there, which another host may fill; znode log --until %v shows the changes before it", last)
+	}
 	return "to keep more history set purge.keepFor"
+}
+
+// beforeGap returns the last transaction that a host has before the earliest point, or 0 if the files begin there.
+func (e *TooEarlyError) beforeGap() (last Zxid) {
+	for _, g := range slices.Concat(e.gaps...) {
+		if Zxid(g.Last) < e.EarliestZxid {
+			last = max(last, Zxid(g.Last))
+		}
+	}
+	return last
 }
 
 func (e *TooEarlyError) Error() string {
@@ -129,6 +143,7 @@ func (f *failures) err(serving bool) error {
 	case f.late != nil && (f.late.Serving || !serving || f.early == nil && len(f.others) == 0):
 		all = append(all, f.late)
 	case f.early != nil:
+		f.early.skipped = f.notes()
 		all = append(all, f.early)
 	}
 	for _, o := range f.others {

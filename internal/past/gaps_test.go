@@ -1,8 +1,11 @@
 package past
 
 import (
+	"context"
 	"errors"
+	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -79,5 +82,20 @@ func TestGapOnAllHostsIsReported(t *testing.T) {
 	afterGap := Zxid(e.history[len(e.history)-17].Zxid)
 	if got, r := e.changedSince(AtZxid(1<<32 | 1)); r.Short == nil || r.Since.Zxid < afterGap || len(got) > 0 && got[0] <= afterGap {
 		t.Errorf("the gap ends with %v; read %v, %+v", afterGap, got, r)
+	}
+}
+
+// Without a start, all that the hosts have is asked for. So a gap makes the answer a part, and the reason is told.
+func TestGapIsReportedWithoutStart(t *testing.T) {
+	e := rolled(t, []int{0, 1})
+	hosts := e.hosts()
+	hosts[slices.IndexFunc(hosts, func(h Host) bool { return h.Name == "zk3" })].Stream = func(context.Context, []byte, io.Writer) error { return errors.New("its disk is gone") }
+	r, err := KeptChanges(t.Context(), hosts, "/", true, Point{}, Point{}, func(Change) error { return nil })
+	must(t, err)
+	if r.Short == nil || !strings.Contains(r.Short.Advice(), "--until") || !strings.Contains(strings.Join(r.Until.Notes, ""), "its disk is gone") {
+		t.Fatalf("read %+v", r)
+	}
+	if r, err = KeptChanges(t.Context(), hosts, "/", true, Point{}, AtZxid(r.Short.beforeGap()), func(Change) error { return nil }); err != nil || r.Short != nil {
+		t.Errorf("the part before the gap: %+v, %v", r, err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 )
 
@@ -90,7 +91,7 @@ type Change struct {
 // A Range says which changes were read: those after Since, up to and including Until.
 type Range struct {
 	Since, Until State
-	// Short is set by [KeptChanges] if the files begin later than was asked for.
+	// Short is set by [KeptChanges] if the files begin later than was asked for, or if older ones are cut off by a gap.
 	Short *TooEarlyError
 }
 
@@ -126,23 +127,24 @@ func readChanges(ctx context.Context, src Source, path string, recursive bool, s
 		from = AtZxid(since.Zxid - Zxid(min(counter(int64(since.Zxid)), 1)))
 	}
 	var short *TooEarlyError
+	var skipped []string
 	for {
 		r, err := s.acrossGaps(ctx, shown, from, until, visit)
 		var early *TooEarlyError
 		switch {
 		case !errors.As(err, &early):
-			r.Short = short
+			r.Short, r.Until.Notes = short, lists.Unique(append(skipped, r.Until.Notes...))
 			return r, err
 		case !until.includes(mark{int64(early.EarliestZxid), early.Earliest.UnixMilli()}):
 			early.Asked = until
 			return r, err
-		case !since.IsZero():
+		case !since.IsZero() || partly && early.beforeGap() != 0:
 			early.Asked, short = since, early
 		}
 		if short != nil && !partly || r.Since.From != "" || early.EarliestZxid <= from.Zxid {
 			return r, err
 		}
-		from = AtZxid(early.EarliestZxid)
+		from, skipped = AtZxid(early.EarliestZxid), early.skipped
 	}
 }
 

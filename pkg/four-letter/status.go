@@ -91,8 +91,10 @@ type Status struct {
 	Applications string
 	// Backup is the state of the scheduled backups on its host; nil if there are none, or it does not report them.
 	Backup *Backup
-	// UndoSince is the time of its oldest snapshot; zero if it does not report that.
+	// UndoSince is the time from which on it has the history without a gap; zero if it does not report that.
 	UndoSince time.Time
+	// Stretches are all parts of the history that it has; none if it does not report them.
+	Stretches []reach.Stretch
 	// Links is what a member knows about its links to the others; nil if it does not report that.
 	Links *links.Report
 	// Preference is what a leader of zkctl says about priorities; nil without them.
@@ -203,6 +205,8 @@ func (s *Status) takeEnvi(a EnviAnswer) {
 			s.Applications = p.Value
 		} else if p.Key == reach.Key {
 			s.UndoSince, _ = time.Parse(time.RFC3339, p.Value) // it stays unknown
+		} else if p.Key == reach.StretchesKey {
+			s.Stretches = reach.Parse(p.Value)
 		}
 	}
 	s.judgeExpiry()

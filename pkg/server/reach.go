@@ -2,29 +2,39 @@ package server
 
 import (
 	"context"
-	"path/filepath"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/wire/reach"
-	"github.com/zkctl/zkctl/pkg/server/periodic"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
-// watchReach reads the time of the oldest snapshot in a data directory until ctx ends. Another process may purge it. A
-// disk that hangs holds up only this goroutine.
-func (s *Server) watchReach(ctx context.Context, dataDir string) {
-	dir := filepath.Join(dataDir, storage.VersionDir)
-	for {
-		var since time.Time
-		if snapshots, _, _ := storage.List(disk.OS{}, dir); len(snapshots) > 0 { // the store reports errors of the disk
-			since = reach.Since(filepath.Join(dir, snapshots[0].Name))
-		}
-		s.undoSince.Store(&since)
-		select {
-		case <-ctx.Done():
-			return
-		case <-periodic.After(spaceInterval):
+const (
+	surveyPatience = 250 * time.Millisecond
+	mostStretches  = 32
+)
+
+// stretches returns a function that lists the latest stretches of the history on disk. It looks each time, because
+// another process may have purged them. If the disk hangs, it returns none, and only one goroutine waits for it.
+func (s *Server) stretches() func() []reach.Stretch {
+	idle := make(chan *storage.Surveyor, 1)
+	idle <- &storage.Surveyor{FS: disk.OS{}, DataDir: s.cfg.DataDir, LogDir: s.cfg.DataLogDir, Applied: s.pipeline.LastZxid}
+	return func() []reach.Stretch {
+		found, late := make(chan []reach.Stretch, 1), time.After(surveyPatience)
+		for turn := idle; ; turn = nil {
+			select {
+			case files := <-turn:
+				go func() {
+					found <- files.Stretches(0)
+					idle <- files
+				}()
+			case list := <-found:
+				return list[max(len(list)-mostStretches, 0):]
+			case <-late:
+				return nil
+			}
 		}
 	}
 }
+
+func (s *Server) watchReach(context.Context, string) {}

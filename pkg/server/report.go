@@ -19,7 +19,7 @@ func (s *Server) newReport() {
 		Metrics: s.metrics, Conditions: s.conditions, Events: s.record.log, Samples: s.samples,
 		Auth: s.auth, Store: s.store, Pipeline: s.pipeline, Consensus: s.consensus, Peer: s.peer,
 		Members: s.members, ClientAddress: s.clientAddress, SecureAddress: s.secureAddress,
-		InMemory: s.inMemory.Load, UndoSince: s.undoSince.Load, Backup: s.backup.Load, GivenUp: s.recoveries.sender.Servers,
+		InMemory: s.inMemory.Load, Stretches: s.stretches(), Backup: s.backup.Load, GivenUp: s.recoveries.sender.Servers,
 		FreeSpace: s.freeSpace, HostGauges: s.hostGauges,
 	})
 }

@@ -114,15 +114,19 @@ func TestStatLayout(t *testing.T) {
 // TestEnviKeys: envi has all keys of Environment.java in their order, followed by its own.
 func TestEnviKeys(t *testing.T) {
 	r := run(t, t.TempDir(), freePort(t), "")
-	eventually(t, "it has listed its snapshots", func() bool { return r.undoSince.Load() != nil })
-	answer, err := fourletter.ParseEnvi([]byte(r.ask(t, []byte(fourletter.Envi))))
+	var text string
+	eventually(t, "it has listed its files", func() bool {
+		text = r.ask(t, []byte(fourletter.Envi))
+		return strings.Contains(text, "zkctl.undo.")
+	})
+	answer, err := fourletter.ParseEnvi([]byte(text))
 	testutil.Must(t, err)
 	var keys []string
 	for _, p := range answer.Pairs {
 		keys = append(keys, p.Key)
 	}
 	const want = "zookeeper.version host.name java.version java.vendor java.home java.class.path java.library.path java.io.tmpdir java.compiler " +
-		"os.name os.arch os.version user.name user.home user.dir os.memory.free os.memory.max os.memory.total go.version zkctl.event.start zkctl.undo.since zkctl.applications"
+		"os.name os.arch os.version user.name user.home user.dir os.memory.free os.memory.max os.memory.total go.version zkctl.event.start zkctl.undo.since zkctl.undo.stretches zkctl.applications"
 	if got := strings.Join(keys, " "); got != want {
 		t.Errorf("envi has %s\nwant     %s", got, want)
 	}

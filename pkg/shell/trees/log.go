@@ -160,9 +160,13 @@ func runLog(ctx context.Context, s *command.Session, a command.Args, root string
 	if err := out.Flush(); err != nil || read.Short == nil {
 		return err
 	}
+	lack := fmt.Sprintf("do not reach back to %v", since)
+	if since.IsZero() {
+		lack = "have a gap"
+	}
 	// The earliest state is that after its zxid, so the first change that can be shown is the next one.
-	s.Warn([]string{fmt.Sprintf("the snapshots and logs on the hosts do not reach back to %v, so earlier changes are missing: "+
-		"the earliest possible time is %s (--since %v); %s", since, read.Short.EarliestTime(), read.Since.Zxid+1, read.Short.Advice())})
+	s.Warn([]string{fmt.Sprintf("the snapshots and logs on the hosts %s, so earlier changes are missing: "+
+		"the earliest possible time is %s (--since %v); %s", lack, read.Short.EarliestTime(), read.Since.Zxid+1, read.Short.Advice())})
 	return command.Incomplete
 }
 

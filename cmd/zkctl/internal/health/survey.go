@@ -47,7 +47,7 @@ type EnsembleReport struct {
 	LastPurge    *TimelineEntry `json:"last_purge"`    // likewise
 
 	LastBackup *backupReport `json:"last_backup,omitempty"` // the newest scheduled one; absent if no server reports one
-	UndoSince  time.Time     `json:"undo_since,omitzero"`   // of the oldest snapshot; absent likewise
+	UndoSince  time.Time     `json:"undo_since,omitzero"`   // from then on, the servers that serve have all history; absent likewise
 }
 
 // Problems returns why the ensemble is not healthy, and then the warnings, such as a disk that fills or a backup that fails.

@@ -4,16 +4,21 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/wire/reach"
+	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
 
-// undoSince returns the earliest time whose state one of the servers has on disk. It is zero if none tells.
-func (s *Survey) undoSince() (since time.Time) {
+// undoSince returns the time from which on the servers that serve have all of the history together. It is zero if none
+// tells where its gaps are.
+func (s *Survey) undoSince() time.Time {
+	var stretches []reach.Stretch
 	for _, m := range s.Members {
-		if !m.UndoSince.IsZero() && (since.IsZero() || m.UndoSince.Before(since)) {
-			since = m.UndoSince
+		if m.State == fourletter.Serving && !m.ReadOnly {
+			stretches = append(stretches, m.Stretches...)
 		}
 	}
-	return since
+	return reach.Start(stretches)
 }
 
 // WriteUndoReach prints how far back znode restore can go, if that is known.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/wire/givenup"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/auth"
 	"github.com/zkctl/zkctl/pkg/server/condition"
@@ -43,7 +44,7 @@ type Parts struct {
 	ClientAddress, SecureAddress func() (host string, port int) // port 0 means that there is none
 	InMemory                     func() *MemoryCopy             // nil while the files are in place
 	GivenUp                      func() []givenup.Server
-	UndoSince                    func() *time.Time         // nil or zero if unknown
+	Stretches                    func() []reach.Stretch    // of the history on disk; none if unknown
 	Backup                       func() *fourletter.Backup // nil without scheduled backups
 	FreeSpace                    func() float32            // bytes on the disk of the log; NaN if unknown
 	HostGauges                   func(*metrics.Gauges)     // adds those of disks, backups and memory

@@ -338,8 +338,9 @@ func (w *words) envi(v *viewer) fourletter.EnviAnswer {
 	if servers := w.s.GivenUp(); len(servers) > 0 {
 		add(givenup.Pair(servers))
 	}
-	if since := w.s.UndoSince(); since != nil && !since.IsZero() {
-		add(reach.Key, since.Format(time.RFC3339))
+	if stretches := w.s.Stretches(); len(stretches) > 0 {
+		add(reach.Key, reach.Start(stretches).Format(time.RFC3339))
+		add(reach.StretchesKey, reach.Format(stretches))
 	}
 	if b := w.s.Backup(); b != nil {
 		add(b.Pair())
