@@ -51,6 +51,9 @@ func (w *world) sicken(c *cluster, illness string, infect func(*world, *cluster,
 	// The server purges when its disk fills, which may free space at the same time.
 	fixture.Eventually(w.t, "the disk to be "+illness, func() error { return infect(w, c, h) })
 	w.sick = true
+	if illness == "full" {
+		w.full = h
+	}
 	w.t.Cleanup(func() { _ = h.ThawDisk() }) // after a failure
 	w.check(c)
 	if w.chance(40) {
@@ -64,7 +67,7 @@ func (w *world) sicken(c *cluster, illness string, infect func(*world, *cluster,
 	if illness == "full" {
 		must(w.t, h.FreeDisk(w.t.Context(), "/var"))
 	}
-	w.sick = false
+	w.sick, w.full = false, nil
 	w.kill(h)
 	if r.outcome != done && words[0] != "stop" && w.zkctl(c, s, words...).outcome == done {
 		w.complain("a sick host is harder to take out than a dead one: zkctl %s works only after %s is switched off", words[0], h.Name)

@@ -44,6 +44,7 @@ func (w *world) check(concerned ...*cluster) {
 		} else {
 			w.checkWrites(c)
 		}
+		w.checkHistory(c)
 	}
 }
 

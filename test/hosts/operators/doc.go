@@ -4,6 +4,7 @@
 // Writers run all the time. After every step the test checks that
 //
 //   - no acknowledged write is lost, unless a confirmed command said so;
+//   - any quorum of the voters has the history of these writes, unless the data of one of them began later;
 //   - the command did not touch the other ensemble;
 //   - HEALTHY is true.
 //
@@ -27,6 +28,7 @@
 //	typing_test.go     gives a command to the fixture, and notes which writes it gave up
 //	writers_test.go    a writer for each ensemble and host, and the ledger of their writes
 //	checks_test.go     lost writes and HEALTHY; untouched_test.go the other ensemble
+//	history_test.go    the history on any quorum, and its exceptions
 //	baddays_test.go    the seeds from 250001, with sick hosts, given-up hosts and ways back
 //	secrets_test.go    the seeds from 500001, with TLS and logins; disasters_test.go their hosts with older data
 //	migrate_test.go    the seeds from 1000001, which begin with Apache ZooKeeper

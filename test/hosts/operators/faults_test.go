@@ -135,6 +135,7 @@ func (w *world) noteNewDisk(h *host, owner *cluster) {
 // forget notes that a host may no longer have the data that it was seen with.
 func (w *world) forget(h *host) {
 	for _, c := range w.clusters {
+		c.excuse(h)
 		c.view.serving = where(c.view.serving, func(s *host) bool { return s != h })
 		c.lastServed.serving = where(c.lastServed.serving, func(s *host) bool { return s != h })
 	}

@@ -139,6 +139,7 @@ func (w *world) enter(cmd command) result {
 	text := testutil.ReadFile(w.t, filepath.Join(w.dir, file))
 	r.inventory = string(text)
 	w.note(cmd, r, owed)
+	w.excuseBy(cmd)
 	w.check(c)
 	w.checkSecrets(cmd, r)
 	if strings.Contains(r.text, ": HEALTHY") {

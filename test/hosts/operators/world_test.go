@@ -32,8 +32,9 @@ type world struct {
 	fixture  *fixture.Fixture
 	hosts    []*host
 	clusters [2]*cluster
-	twins    bool // the ensembles have the same ports and directories, so a host has room for only one
-	sick     bool // a host is on and has a sick disk
+	twins    bool  // the ensembles have the same ports and directories, so a host has room for only one
+	sick     bool  // a host is on and has a sick disk
+	full     *host // that host, if its disk is full
 
 	dir     string // the operator's working directory
 	release int    // index of the operator's zkctl in tools.releases
@@ -62,7 +63,8 @@ type cluster struct {
 	unfinished *command // the last command that failed after a change, until one succeeds
 	removed    bool     // it was uninstalled
 	view       view     // from the last check
-	lastServed view     // from the last check in which a server served
+	memory     memory
+	lastServed view // from the last check in which a server served
 }
 
 // settings are the parts of an inventory that no step changes.
