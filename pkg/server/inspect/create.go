@@ -1,8 +1,10 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -42,8 +44,8 @@ type Created struct {
 }
 
 // Create writes a snapshot of the tree at a zxid. It uses the newest valid snapshot before it and
-// the logs after that; the newest log may have a torn end. A gap, other damage, a result with
-// another digest than the log has, or an existing file is an error.
+// the logs after that; the newest log may have a torn end. A gap, other damage, another digest
+// than the log has after any transaction, or an existing file is an error.
 func Create(ctx context.Context, o CreateOptions) (*Created, error) {
 	record, err := o.Files.recorded(disk.OS{})
 	if err != nil {
@@ -69,8 +71,8 @@ func Create(ctx context.Context, o CreateOptions) (*Created, error) {
 	case o.Zxid != nil && b.Last != b.Goal && int32(b.Goal) != 0:
 		return nil, fmt.Errorf("snapshots and logs lead to %v, not to %v", Zxid(b.Last), *o.Zxid)
 	}
-	if err := record.CheckDigest(b.digest, b.tree.Digest()); err != nil && !o.IgnoreDigest {
-		return nil, fmt.Errorf("%w; zkctl snapshot create --ignore-digest writes this tree anyway", err)
+	if err := record.CheckDigest(b.digest, b.tree.Digest()); (err != nil || b.differs != nil) && !o.IgnoreDigest {
+		return nil, fmt.Errorf("%w; zkctl snapshot create --ignore-digest writes this tree anyway", cmp.Or(err, b.differs))
 	}
 	path := filepath.Join(o.Dir, storage.SnapshotFileName(b.Last, o.Compression))
 	if _, err := os.Stat(path); err == nil {
@@ -93,6 +95,8 @@ type builder struct {
 	digest     logwalk.Digest
 	replayed   int64
 	mismatches int64
+	differs    error // describes the first of them
+	settled    int64 // digests before this zxid may differ, because the snapshot was written during transactions
 }
 
 func (b *builder) load(f logwalk.File) error {
@@ -107,7 +111,26 @@ func (b *builder) load(f logwalk.File) error {
 	if b.tree = t; info.HasDigest && info.DigestZxid == f.Zxid && f.Zxid > 0 {
 		b.digest = logwalk.Digest{Zxid: f.Zxid, Want: &txn.Digest{Version: info.DigestVersion, Tree: info.Digest}}
 	}
+	switch {
+	case !info.HasDigest || info.DigestVersion != tree.DigestVersion:
+		b.settled = math.MaxInt64
+	case info.DigestZxid != f.Zxid:
+		b.settled = info.DigestZxid + 2 // the snapshot may contain a part of the next transaction
+	}
 	return nil
+}
+
+// compare counts a transaction after which the tree has another digest than it must have.
+func (b *builder) compare(x *txn.Txn) {
+	if x.Digest == nil || x.Digest.Version != tree.DigestVersion {
+		return
+	}
+	if x.Digest.Tree == b.tree.Digest() {
+		b.settled = 0
+	} else if err := b.Record.CheckDigest(b.digest, b.tree.Digest()); err != nil && x.Zxid >= b.settled {
+		b.mismatches++
+		b.differs = cmp.Or(b.differs, err)
+	}
 }
 
 // enough keeps the walk from reading what a server may be writing.
@@ -136,9 +159,7 @@ func (b *builder) replay(i int) (int64, error) {
 		b.tree.SetLastZxid(x.Zxid)
 		b.digest.Note(x)
 		b.replayed++
-		if x.Digest != nil && x.Digest.Version == tree.DigestVersion && x.Digest.Tree != b.tree.Digest() {
-			b.mismatches++
-		}
+		b.compare(x)
 		return b.enough()
 	})
 	for _, f := range b.scanner.findings[before:] {

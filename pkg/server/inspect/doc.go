@@ -4,7 +4,7 @@
 // It serves only zkctl's commands.
 //
 // It can read files while a server writes them; a log may then end in the middle of a record. It
-// changes files only in [Cut], [Create], [SetAside], [Restore] and [ForceNewEnsemble], and never
+// changes files only in [Cut], [Create], [SetAside], [Restore] and [NewHistory], and never
 // deletes any: replaced files are moved to a directory beside version-2.
 //
 // Types that commands print as JSON have their tags here. Scripts rely on these fields.

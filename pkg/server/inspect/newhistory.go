@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -10,7 +11,14 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 )
 
-// NewHistory is like [ForceNewEnsemble], but it also replaces the history by one snapshot in a
+// ErrNoHistory is wrapped if a data directory has no usable history.
+var ErrNoHistory = errors.New("no history")
+
+// NewHistory makes the data of a stopped server those of a new ensemble. The server then leads if
+// every other voter can be reached and has no history, or has set it aside. Other servers with the
+// former history are excluded.
+//
+// It replaces the history by one snapshot in a
 // later epoch, without sessions and without a member list. The server can then start with any
 // members, or standalone. The former files are set aside. The znodes are in version-2 at all times,
 // and after an error or a crash it can be called again. o.Name and o.Member are not used.

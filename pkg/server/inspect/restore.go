@@ -19,7 +19,7 @@ import (
 // does not start as a member of an ensemble before the replacement is complete.
 //
 // All members that are to start with this snapshot must get the same number for their history, and every restore needs
-// another one. With 0, the server starts a new ensemble as after [ForceNewEnsemble].
+// another one. With 0, the server starts a new ensemble as after [NewHistory].
 func RestoreSnapshot(ctx context.Context, o RestoreOptions, snapshot, why string, history uint64) (*RestoreReport, error) {
 	fsys, homes := cmp.Or[disk.FS](o.FS, disk.OS{}), o.homes()
 	if kind, zxid := storage.ParseName(filepath.Base(snapshot)); kind != storage.KindSnapshot || zxid == 0 {

@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/jsontext"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
@@ -146,7 +147,7 @@ func readable(args []string) error {
 	for _, arg := range args {
 		st, err := os.Stat(arg)
 		switch {
-		case err == nil && !st.IsDir() && !st.Mode().IsRegular():
+		case err == nil && (input.IsPipe(arg) || !st.IsDir() && !st.Mode().IsRegular()):
 			return fmt.Errorf("%s is not a file", arg)
 		case err != nil && arg == "-":
 			return errors.New("standard input is not read")
@@ -239,6 +240,9 @@ func txnlogVerify(env cmdutil.Environment) *cli.Command {
 			}
 			opts := inspect.VerifyOptions{NoDigests: o.noDigests}
 			if list := o.snapshots.Value(); len(list) > 0 {
+				if err := readable(list); err != nil {
+					return &problem.Problem{Op: "txnlog verify", Err: err, Do: "save it as a file snapshot.<zxid> first"}
+				}
 				more, err := inspect.Find(storage.KindSnapshot, list...)
 				if err != nil {
 					return &problem.Problem{Op: "txnlog verify", Err: err, Do: "name a snapshot with --snapshot, or a directory with some"}
