@@ -421,8 +421,14 @@ func (o *txnlogOptions) cut(c *cli.Context) error {
 	case !o.yes && !o.dryRun:
 		return cmdutil.Usagef("txnlog cut loses transactions: look with --dry-run first, then confirm with --yes")
 	}
-	dirs := withDataDir(o.env, c.Args().Slice())
+	return o.cutAfter(c, zxid, withDataDir(o.env, c.Args().Slice()))
+}
+
+func (o *txnlogOptions) cutAfter(c *cli.Context, zxid inspect.Zxid, dirs []string) error {
 	r, err := inspect.Cut(c.Context, inspect.CutOptions{Zxid: zxid, Dirs: dirs, DryRun: true})
+	if refusal := needlessCut(c.Context, o.env, dirs[0]); refusal != nil && err == nil {
+		return refusal
+	}
 	if err == nil && r.Lost > 0 && isWhole(c.Context, dirs) {
 		fmt.Fprintf(o.env.Stderr, "warning: the log is whole, so the server needs no cut to start. The cut drops %s that may have been acknowledged\n",
 			humanize.Count(r.Lost, "transaction"))
