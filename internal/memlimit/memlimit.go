@@ -10,6 +10,9 @@ import (
 	"github.com/zkctl/zkctl/internal/cgroup"
 )
 
+// AllowanceName is the file in dataDir that a server has while its tree is near the memory limit.
+const AllowanceName = "zkctl.memory"
+
 // Cgroup returns the lowest memory limit of the process's cgroup and of those above it, and the
 // file that has it. The limit is 0 if there is none. root is the root of the file system.
 func Cgroup(root fs.FS) (limit int64, file string) {
@@ -40,6 +43,12 @@ func Machine(root fs.FS) int64 {
 	}
 	own, _ := kilobytes(read(root, "/proc/self/status"), "RssAnon:")
 	return (available + own) << 10
+}
+
+// Total returns all memory of the machine, or 0 if that is unknown.
+func Total(root fs.FS) int64 {
+	total, _ := kilobytes(read(root, "/proc/meminfo"), "MemTotal:")
+	return total << 10
 }
 
 // kilobytes returns the number of a line such as "MemAvailable:  1024 kB".

@@ -62,10 +62,12 @@ func (c *collector) limit(h heap, limit int64) {
 	}
 }
 
-// softLimit leaves some of the limit for the program's code and the kernel's buffers. It always allows some
-// garbage. Otherwise a server above its limit would do little else than collect.
+// margin returns the part of a limit that is left for the program's code and the kernel's buffers.
+func margin(limit int64) int64 { return max(limit/20, min(limit/5, 32<<20)) }
+
+// softLimit always allows some garbage. Otherwise a server above its limit would do little else than collect.
 func softLimit(h heap, limit int64) int64 {
-	return max(limit-max(limit/20, min(limit/5, 32<<20)), h.used+h.gaps+max(h.used/32, 8<<20))
+	return max(limit-margin(limit), h.used+h.gaps+max(h.used/32, 8<<20))
 }
 
 // collect starts a collection if one is due.

@@ -42,10 +42,10 @@ func (s *Server) quorumConfig(r *storage.Recovered) quorum.Config {
 		CnxTimeout: c.CnxTimeout, ListenOnAllIPs: c.QuorumListenOnAllIPs, Membership: c.Membership(),
 		Epochs: zab.Epochs(r.Epochs), LastZxid: zab.Zxid(r.LastZxid), Rejoin: r.Rejoin,
 		Empty: r.Empty, MayFound: c.DBAutocreate, Origin: zab.Origin(r.Origin), NewDatabase: newDatabase(r), KeepOrigin: s.keepOrigin,
-		WindowCount: c.CommitLogCount, WindowBytes: windowBytes(c), MaxPacket: int(requestMemory(c)), QueueBytes: 2 * int(requestMemory(c)),
+		WindowCount: c.CommitLogCount, WindowBytes: s.memory.buffers.window, MaxPacket: maxForwarded(c), QueueBytes: 2 * int(s.memory.buffers.requests),
 		ReadOnly: c.ReadOnlyModeEnabled, BindTries: c.ElectionPortBindRetry, NotifyMin: c.MinNotificationInterval,
 		SASL: s.quorumSASL, CheckAddress: c.QuorumCheckAddress, TLS: s.quorumTLS(), History: s.history(), ForceSnap: c.ForceSnapshotSync,
-		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved,
+		Logger: s.log, Metrics: s.metrics, Conditions: s.conditions, Moved: s.record.moved, TreeLimit: s.memory.toldLimit, NewTreeLimit: s.memory.wake,
 		NoticeFor: s.recoveries.noticeFor, HearNotice: s.recoveries.hear,
 		HoldsClients: s.pipeline.Resuming, Rank: c.LeaderPriority - preference.Default, Locked: func() bool { return c.File != "" && runlock.Held(c.File) },
 	}

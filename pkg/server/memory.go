@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"io/fs"
+	"math"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -21,6 +23,8 @@ const (
 	memoryInterval = time.Second
 	// limitsEvery is the number of checks after which the limits of the system are read again.
 	limitsEvery = 10
+	// usualFades is the number of checks in which a dip of the machine's memory becomes the usual state.
+	usualFades = 1800
 	// compactionRest is the time between two steps of a compaction, so that it has the tree for
 	// less than a tenth of the time.
 	compactionRest = time.Millisecond
@@ -32,15 +36,31 @@ type memoryWatch struct {
 	root      fs.FS       // has the limits of the system
 	heap      func() heap // reads the memory of the process
 	checks    int
+	readAt    int64     // the size of the tree when those limits were read
 	rests     [10]int64 // the memory beside the tree, at the last checks
 	state     memoryState
 	collector collector
+	allowance allowanceFile
+	buffers   buffers
+	woken     chan struct{}
 
 	limit, live atomic.Int64 // for the gauges
+	own         atomic.Int64 // the limit for this server's tree
+	replaced    atomic.Int64 // how often the tree had been replaced at the last check
 }
 
 func newMemoryWatch(s *Server) *memoryWatch {
-	return &memoryWatch{s: s, root: os.DirFS("/"), heap: readHeap, state: memoryState{configured: s.cfg.MemoryLimitInMb << 20}}
+	_, set := s.cfg.Raw["memoryLimitInMb"]
+	w := &memoryWatch{
+		s: s, root: os.DirFS("/"), heap: readHeap, woken: make(chan struct{}, 1), buffers: buffersFor(s.cfg), allowance: allowanceFile{path: filepath.Join(s.cfg.DataDir, memlimit.AllowanceName)},
+		state: memoryState{configured: s.cfg.MemoryLimitInMb << 20, guards: s.opts.OwnProcess && (!set || s.cfg.MemoryLimitInMb > 0)},
+	}
+	w.replaced.Store(-1) // the loaded tree is new, too
+	if s.opts.OwnProcess { // loading the tree makes garbage, too
+		w.readLimits()
+		w.collector.limit(w.heap(), w.state.limit())
+	}
+	return w
 }
 
 // run checks the memory and compacts the tree until ctx ends.
@@ -57,8 +77,12 @@ func (w *memoryWatch) run(ctx context.Context) error {
 			case <-ctx.Done():
 				return nil
 			case <-rest.C:
+			case <-w.woken:
+				w.askLearners(ctx)
+				w.limitTree()
 			}
 		}
+		w.askLearners(ctx)
 		w.check()
 	}
 }
@@ -73,17 +97,12 @@ func (w *memoryWatch) urgency() tree.Urgency {
 // check measures the memory, and passes the results to the pipeline, the conditions and the collector.
 func (w *memoryWatch) check() {
 	s, st := w.s, &w.state
-	if w.checks%limitsEvery == 0 {
-		st.cgroup, st.cgroupFile = memlimit.Cgroup(w.root)
-		st.machine = memlimit.Machine(w.root)
-	}
 	compacting := false
 	s.pipeline.View(func(t *tree.Tree) { st.tree, compacting = t.Usage(), t.NeedsCompaction(w.urgency()) })
+	w.readLimits()
 	h := w.heap()
 	w.measureRest(h)
-	st.refuses = s.peer == nil || s.peer.Status().Role == zab.Leading
-	st.judge()
-	s.pipeline.LimitTree(st.treeLimit())
+	w.limitTree()
 	w.limit.Store(st.limit())
 	w.live.Store(st.tree.Live + st.rest)
 	for _, code := range [...]condition.Code{condition.MemoryFull, condition.MemoryLow} {
@@ -99,6 +118,67 @@ func (w *memoryWatch) check() {
 			w.collector.collect(h, st.tree.Held, st.low)
 		}
 	}
+}
+
+// wake lets a new tree, or a new limit of a learner, count at once.
+func (w *memoryWatch) wake() {
+	select {
+	case w.woken <- struct{}{}:
+	default:
+	}
+}
+
+// limitTree decides how large the tree may become.
+func (w *memoryWatch) limitTree() {
+	s, st := w.s, &w.state
+	var replaced int64
+	s.pipeline.View(func(t *tree.Tree) { st.tree = t.Usage(); _, replaced = s.pipeline.Applied() })
+	if err := w.allowance.update(st, replaced != w.replaced.Load()); err != nil {
+		s.log.Warn("a restart will raise the limit for the tree: make the file writable", "err", err)
+	}
+	st.refuses = s.peer == nil || s.peer.Status().Role == zab.Leading
+	st.judge()
+	s.pipeline.LimitTree(st.treeLimit())
+	w.own.Store(st.ownLimit())
+	w.replaced.Store(replaced)
+}
+
+// readLimits reads the limits of the system now and then, and each time while the tree grows fast.
+func (w *memoryWatch) readLimits() {
+	st := &w.state
+	st.usual -= st.usual / usualFades
+	if w.checks%limitsEvery == 0 || st.tree.Held-w.readAt > 1<<20 {
+		st.cgroup, st.cgroupFile = memlimit.Cgroup(w.root)
+		st.machine, st.total = memlimit.Machine(w.root), memlimit.Total(w.root)
+		w.readAt = st.tree.Held
+	}
+	st.usual = max(st.usual, st.machine)
+}
+
+// askLearners finds the lowest limit of the servers that follow this one.
+func (w *memoryWatch) askLearners(ctx context.Context) {
+	st := &w.state
+	if st.learnerLimit = 0; w.s.peer == nil || w.s.peer.Status().Role != zab.Leading {
+		return
+	}
+	for _, l := range w.s.peer.Links(ctx) {
+		if l.TreeLimit > 0 && lowest(l.TreeLimit, st.learnerLimit) == l.TreeLimit {
+			st.learner, st.learnerLimit = l.Sid, l.TreeLimit
+		}
+	}
+}
+
+// toldLimit returns the limit for the tree that this server tells its leader, or 0. It has none for a tree that it has
+// only just received.
+func (w *memoryWatch) toldLimit() int64 {
+	if _, replaced := w.s.pipeline.Applied(); replaced != w.replaced.Load() {
+		w.wake()
+		return 0
+	}
+	if w.own.Load() == math.MaxInt64 {
+		return 0
+	}
+	return max(w.own.Load(), 1)
 }
 
 // measureRest finds the memory beside the tree. It takes the least of the last checks, so that a short

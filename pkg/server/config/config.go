@@ -268,7 +268,8 @@ type Config struct {
 	// EnforceQuota refuses writes beyond a hard quota. Default false. Source: ZooKeeperServer.java.
 	EnforceQuota bool
 	// MemoryLimitInMb is the memory of the server in MiB. Near it, the leader refuses writes that add
-	// to the tree. Key memoryLimitInMb, which Apache does not have. Default 0: no write is refused.
+	// to the tree. Key memoryLimitInMb, which Apache does not have. Without it, the limit follows from the
+	// cgroup and the machine; with 0, no write is refused.
 	MemoryLimitInMb int64
 
 	// ClientHoldTime is how long a server without a leader keeps its clients connected. With 0 it

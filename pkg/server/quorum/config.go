@@ -39,6 +39,11 @@ type Config struct {
 
 	SASL *SASL // nil: servers do not authenticate to each other
 	TLS  *TLS  // nil: neither port knows TLS
+	// TreeLimit returns the size in bytes from which this server has no memory for a larger tree, or 0. A learner tells
+	// it to its leader, which calls NewTreeLimit if it has changed. Both may be nil.
+	TreeLimit    func() int64
+	NewTreeLimit func()
+
 	// CheckAddress refuses a server of zkctl that has the id of a member, but is not at its address (quorum.checkAddress).
 	CheckAddress bool
 	// NewAddress returns a member that an operator is moving to another address. It may block, and may be nil.

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"encoding/binary"
+	"math"
 	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/jute"
@@ -22,7 +23,8 @@ type Contact struct {
 
 // A learner asks its question, the probe, after each PING that it sends: a REVALIDATE for a session
 // that no client has. All leaders answer that, in order. Those of zkctl append how long ago they
-// are known to have had a quorum: long ms.
+// are known to have had a quorum: long ms. In place of the session's timeout, the probe has
+// [Config.TreeLimit] in MiB.
 const (
 	probeSession    = 0
 	probeAnswerSize = 8 + 1 + 8
@@ -110,19 +112,27 @@ func (p *Peer) beginContact() {
 
 // pingLeader sends a learner's PING with the sessions that were used, and a probe.
 func (p *Peer) pingLeader(l *link, ping packet) {
-	probes := p.cfg.Contact != nil
+	var limit int64
+	if p.cfg.TreeLimit != nil {
+		limit = min((p.cfg.TreeLimit()+1<<20-1)>>20, math.MaxInt32)
+	}
+	probes := p.cfg.Contact != nil || limit > 0
 	if probes {
 		l.questions.ask()
 	}
 	ping.data = appendTouches(p.machine.Touched())
 	p.queue(l, outItem{packet: ping})
 	if probes {
-		p.queue(l, outItem{packet: revalidatePacket(probeSession, 0)})
+		p.queue(l, outItem{packet: revalidatePacket(probeSession, int32(limit))})
 	}
 }
 
 // answerProbe answers a learner's probe.
-func (p *Peer) answerProbe(l *link) {
+func (p *Peer) answerProbe(l *link, treeLimit int64) {
+	if treeLimit != l.treeLimit && p.cfg.NewTreeLimit != nil {
+		p.cfg.NewTreeLimit() // it can ask only after this event
+	}
+	l.treeLimit = treeLimit
 	out := revalidatedPacket(probeSession, false)
 	if last := p.lastQuorum(); !last.IsZero() {
 		out.data = jute.AppendLong(out.data, time.Since(last).Milliseconds()+1)
@@ -133,7 +143,7 @@ func (p *Peer) answerProbe(l *link) {
 // probeAnswered passes a learner's contact to Config.Contact.
 func (p *Peer) probeAnswered(l *link, answer []byte) {
 	sent := l.questions.answered()
-	if sent.IsZero() {
+	if sent.IsZero() || p.cfg.Contact == nil {
 		return
 	}
 	p.zab.RoundTrip(int(time.Since(sent) / p.cfg.Tick))

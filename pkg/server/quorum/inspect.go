@@ -16,6 +16,7 @@ type LinkInfo struct {
 	Queued, QueuedBytes      int   // packets in the queue, and the size of those that count against its limit
 	Received, Sent, Requests int64 // numbers of packets; requests come from the learner's clients
 	Acked                    zab.Zxid
+	TreeLimit                int64 // see [Config.TreeLimit]
 }
 
 // Links lists the connected learners of this leader, sorted by sid. It returns none on
@@ -40,7 +41,7 @@ func (p *Peer) linkInfos() (list []LinkInfo) {
 			continue
 		}
 		info := LinkInfo{
-			Sid: l.Sid, Observer: l.Observer, Remote: link.conn.RemoteAddr().String(), Since: link.since, Acked: l.Acked,
+			Sid: l.Sid, Observer: l.Observer, Remote: link.conn.RemoteAddr().String(), Since: link.since, Acked: l.Acked, TreeLimit: link.treeLimit,
 			Received: link.received.Load(), Sent: link.sent.Load(), Requests: link.requests.Load(),
 		}
 		info.Queued, info.QueuedBytes = link.out.waiting()

@@ -55,6 +55,7 @@ type link struct {
 	ownLearner bool // the same for a learner
 
 	questions questions // likewise
+	treeLimit int64     // from the last probe of a learner; likewise
 
 	sending atomic.Bool // a snapshot has been queued and is not written yet
 

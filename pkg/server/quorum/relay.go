@@ -33,7 +33,7 @@ func (p *Peer) relayToLeader(l *link, in *packet) error {
 			return err
 		}
 		if session == probeSession {
-			p.answerProbe(l)
+			p.answerProbe(l, int64(timeout)<<20)
 			return nil
 		}
 		p.cfg.Metrics.Revalidate.Inc()

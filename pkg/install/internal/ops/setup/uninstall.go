@@ -9,6 +9,7 @@ import (
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/wire/givenup"
+	"github.com/zkctl/zkctl/internal/memlimit"
 	"github.com/zkctl/zkctl/internal/wire/hosttoken"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
@@ -82,7 +83,7 @@ func removeData(p *ops.Planner, v inventory.Server) {
 // directories for replaced data.
 func isData(name string) bool {
 	switch name {
-	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, hosttoken.FileName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", ".zkctl.source", spec.IDName, ".zkctl":
+	case "version-2", "myid", "initialize", daemon.PIDFileName, daemon.ControlName, hosttoken.FileName, memlimit.AllowanceName, "zkctl.log", "zookeeper.out", serverevents.FileName, serverevents.OldName, "purge.lock", "zkctl.lock", ".zkctl.move", ".zkctl.source", spec.IDName, ".zkctl":
 		return true
 	}
 	_, _, aside := replaced.Parse(name)
