@@ -349,7 +349,7 @@ groups:
           summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
 
       - alert: ZooKeeperQuotaExceeded
-        expr: increase(quota_exceeded_error_per_namespace{job="zookeeper"}[10m]) > 0
+        expr: increase(quota_exceeded_error_per_namespace{job="zookeeper", key!="zookeeper"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/limits.md#znodes-and-transactions

@@ -71,7 +71,7 @@ func quotaCommands() []command.Command {
 		{
 			Name: "setquota", Args: "PATH", Usage: "limit the znodes and the data below a znode", MinArgs: 1, MaxArgs: 1, Run: onPath(setQuota),
 			Options: limit("LIMIT"),
-			Help:    "Limits that are not given stay as they are. -b and -B take sizes such as 50MiB. Servers from 3.7 on know -N and -B, and need enforceQuota=true for them.",
+			Help:    "Limits that are not given stay as they are. -b and -B take sizes such as 50MiB. -N and -B fail unless the servers have enforceQuota=true, as after zkctl install.",
 			Example: "setquota -n 1000 -B 5000000 /app",
 		},
 		{
@@ -114,21 +114,17 @@ func setQuota(ctx context.Context, s *command.Session, a command.Args, path stri
 	case path == "/" || path == "/zookeeper" || strings.HasPrefix(path, "/zookeeper/"):
 		return command.Usagef("%s cannot have a quota", path)
 	}
-	changes := Limits{-1, -1, -1, -1}
-	for name, text := range a.Options {
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil && strings.EqualFold(name, "b") {
-			if n, err = humanize.ParseSize(text); err != nil {
-				return command.Usagef("-%s %s: %v", name, text, err)
-			}
-		}
-		if err != nil || n < 1 {
-			return command.Usagef("-%s %s: not a number of at least 1", name, text)
-		}
-		*changes.of(name) = n
+	changes, err := givenLimits(a)
+	if err != nil {
+		return err
 	}
 	if _, err := s.Client.Stat(ctx, path); err != nil {
 		return explain(err, path)
+	}
+	if changes.HardCount > 0 || changes.HardBytes > 0 {
+		if err := checkEnforced(ctx, s.Client); err != nil {
+			return err
+		}
 	}
 	at := quotaRoot + path + limitsOf
 	data, stat, err := s.Client.Get(ctx, at)
@@ -144,6 +140,24 @@ func setQuota(ctx context.Context, s *command.Session, a command.Args, path stri
 	}
 	_, err = s.Client.Set(ctx, at, []byte(limits.String()), stat.Version)
 	return explain(err, at)
+}
+
+// givenLimits returns the limits in the options, and -1 for the others.
+func givenLimits(a command.Args) (Limits, error) {
+	changes := Limits{-1, -1, -1, -1}
+	for name, text := range a.Options {
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil && strings.EqualFold(name, "b") {
+			if n, err = humanize.ParseSize(text); err != nil {
+				return changes, command.Usagef("-%s %s: %v", name, text, err)
+			}
+		}
+		if err != nil || n < 1 {
+			return changes, command.Usagef("-%s %s: not a number of at least 1", name, text)
+		}
+		*changes.of(name) = n
+	}
+	return changes, nil
 }
 
 // createQuota creates the znodes of a new quota. The servers support only one quota on the way from / to a znode.
@@ -202,10 +216,15 @@ func deleteQuota(ctx context.Context, s *command.Session, a command.Args, path s
 	if _, err := s.Client.Multi(ctx, client.DeleteOp(at, client.AnyVersion), client.DeleteOp(quotaRoot+path+usageOf, client.AnyVersion)); err != nil {
 		return explain(err, at)
 	}
-	for dir := quotaRoot + path; dir != quotaRoot; dir = dir[:strings.LastIndexByte(dir, '/')] {
-		if s.Client.Delete(ctx, dir, client.AnyVersion) != nil {
+	deleteEmptyParents(ctx, s.Client, quotaRoot+path)
+	return nil
+}
+
+// deleteEmptyParents deletes dir and its ancestors below quotaRoot.
+func deleteEmptyParents(ctx context.Context, c *client.Client, dir string) {
+	for ; dir != quotaRoot; dir = dir[:strings.LastIndexByte(dir, '/')] {
+		if c.Delete(ctx, dir, client.AnyVersion) != nil {
 			break // another quota is below it
 		}
 	}
-	return nil
 }

@@ -92,11 +92,15 @@ func (q *quotas) compare(quota tree.Quota, path, what string, used, diff, soft, 
 		return nil
 	}
 	refuse := kind == "hard" && q.enforce
-	q.warn(quota.Path, "quota", quota.Path, "by", path, "kind", kind, what, used+diff, "limit", limit, "refused", refuse)
+	if namespace(path) != "zookeeper" { // there, zkctl znode setquota only tries whether limits hold
+		q.warn(quota.Path, "quota", quota.Path, "by", path, "kind", kind, what, used+diff, "limit", limit, "refused", refuse)
+		if refuse {
+			q.m.QuotaExceeded.Add(namespace(path), 1)
+		}
+	}
 	if !refuse {
 		return nil
 	}
-	q.m.QuotaExceeded.Add(namespace(path), 1)
 	return fmt.Errorf("%w: %s below %s would be %d, limit %d", proto.ErrQuotaExceeded, what, quota.Path, used+diff, limit)
 }
 

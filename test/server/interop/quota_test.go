@@ -1,8 +1,11 @@
 package interop
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil/cli"
 	"github.com/zkctl/zkctl/test/ensemble"
 )
 
@@ -24,4 +27,28 @@ func TestZkCliQuota(t *testing.T) {
 		return first + "-- another quota\n" + second + "-- after other servers took over\n" +
 			zkCli(t, e, "listquota /r\ncreate /r/c\nls /r\nquit\n")
 	})
+}
+
+// zkctl sets a hard limit only on servers that enforce it, and leaves nothing else behind.
+func TestSetQuotaNeedsEnforcement(t *testing.T) {
+	for _, enforces := range []bool{false, true} {
+		t.Run(fmt.Sprint(enforces), func(t *testing.T) {
+			setup{config: settings{"enforceQuota": fmt.Sprint(enforces)}}.everywhere(t, func(t *testing.T, e *ensemble.Ensemble) {
+				t.Helper()
+				znode := func(args ...string) cli.Result {
+					return cli.Zkctl{Context: t.Context()}.Run(t, append(append([]string{"znode"}, args...), "--servers", e.Addr(1))...)
+				}
+				znode("create", "/q")
+				if r := znode("setquota", "-N", "1", "/q"); (r.Status == 0) != enforces || strings.Contains(r.Out, "enforceQuota=true") == enforces {
+					t.Errorf("setquota: %+v", r)
+				}
+				if r := znode("create", "/q/a"); (r.Status == 0) == enforces {
+					t.Errorf("create: %+v", r)
+				}
+				if got, want := znode("ls", "/zookeeper/quota").Out, map[bool]string{false: "[]\n", true: "[q]\n"}[enforces]; got != want {
+					t.Errorf("the quotas are %q, want %q", got, want)
+				}
+			})
+		})
+	}
 }
