@@ -152,20 +152,23 @@ func TestPasswordIsNotLostByAccident(t *testing.T) {
 }
 
 func TestDefaultsOfZooCfg(t *testing.T) {
+	const empty, quota = "db.autocreate=false", "enforceQuota=true"
 	const words, admin, address, login = "4lw.checkACL=true", "admin.checkLogin=true", "quorum.checkAddress=true", "quorum.auth.serverRequireSasl=true"
 	for keys, want := range map[string][]string{
-		"":                              {words, admin, address, login},
-		"config: {4lw.checkACL: false}": {admin, address, login},
-		"config: {zookeeper.admin.checkLogin: false}": {words, address, login},
-		"config: {quorum.checkAddress: false}":        {words, admin, login},
-		"auth: {servers: {open: true}}":               {words, admin, address},
-		"config: {quorum.auth.enableSasl: false}":     {words, admin, address},
+		"":                              {words, admin, address, login, empty, quota},
+		"config: {4lw.checkACL: false}": {admin, address, login, empty, quota},
+		"config: {zookeeper.admin.checkLogin: false}": {words, address, login, empty, quota},
+		"config: {quorum.checkAddress: false}":        {words, admin, login, empty, quota},
+		"auth: {servers: {open: true}}":               {words, admin, address, empty, quota},
+		"config: {quorum.auth.enableSasl: false}":     {words, admin, address, empty, quota},
+		"config: {db.autocreate: true}":               {words, admin, address, login, quota},
+		"config: {enforceQuota: false}":               {words, admin, address, login, empty},
 		"version: 0.6.0":                              nil,
 	} {
 		f := newFakes(t, 3)
 		applyAll(t, f.session(t, withKeys(t, 3, keys), func(o *Options) { o.Binary = smallBinary(t, `{"version": "v0.6.0"}`) }))
 		cfg := f["zk1"].files["/etc/zkctl/zoo.cfg"].data
-		if got := lists.Filter([]string{words, admin, address, login}, func(line string) bool { return strings.Contains(cfg, line) }); !slices.Equal(got, want) {
+		if got := lists.Filter([]string{words, admin, address, login, empty, quota}, func(line string) bool { return strings.Contains(cfg, line) }); !slices.Equal(got, want) {
 			t.Errorf("with %q, zoo.cfg has %q, want %q", keys, got, want)
 		}
 	}

@@ -147,7 +147,8 @@ func waitsForVoters(s zab.Status) (text, do string) {
 		return fmt.Sprintf("this server has no data and no vote; it copies the data from a leader, or founds a new ensemble when all servers are empty, and waits for %s", servers(s.Silent)),
 			bring + "; for a new ensemble without them, make the file initialize in dataDir of most servers and restart these"
 	case s.NoVote:
-		return "this server has no vote until it has copied the data from a leader that the others elect", bring
+		return "this server has no vote until it has copied the data from a leader that the others elect",
+			bring + "; if no server has data, mount the disks or restore a backup, see docs/disasters.md"
 	}
 	return "", ""
 }

@@ -1,6 +1,7 @@
 package facts
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -33,7 +34,19 @@ func (es *Ensemble) withDefaults(settings inventory.Config) inventory.Config {
 	}
 	return migrate.WithDefaults(settings, inventory.Config{
 		{Key: "4lw.checkACL", Value: "true"}, {Key: "admin.checkLogin", Value: "true"}, {Key: "quorum.checkAddress", Value: "true"},
+		{Key: "db.autocreate", Value: "false"}, {Key: enforceQuota, Value: "true"},
 	})
+}
+
+const enforceQuota = "enforceQuota"
+
+// BeginsToEnforceQuotas reports whether that default is new for the servers.
+func (es *Ensemble) BeginsToEnforceQuotas() bool {
+	has := func(settings inventory.Config) bool {
+		return cmp.Or(settings.Value(enforceQuota), settings.Value("zookeeper."+enforceQuota)) == "true"
+	}
+	return slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return has(es.withDefaults(v.Config)) && !has(v.Config) }) &&
+		!slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return has(es.Found[v.Name].Conf.Settings) })
 }
 
 // leavesServerLogins reports whether the inventory leaves the logins between the servers to zkctl.

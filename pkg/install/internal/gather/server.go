@@ -165,6 +165,9 @@ func (m *Machine) ReadServer(v inventory.Server) (h Server) {
 	h.Conf, h.Current = m.InstalledAs(v)
 	m.current[v.Name] = h.Current
 	h.Files = m.DataFiles(lists.Add(datadir.Of(v), h.Conf.Dirs()...))
+	if h.Data == safety.Fresh && h.NoVote && v.Role != inventory.Observer { // it started without data, which it may have lost
+		h.Data = safety.None
+	}
 	if h.Data != safety.None { // a server without a transaction also votes with its history
 		h.Origin = m.origin(path.Join(h.Current.Paths.DataDir, "version-2"))
 		h.StandaloneData = h.Origin.Alone && h.Data == safety.Held

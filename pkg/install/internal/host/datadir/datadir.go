@@ -30,6 +30,7 @@ func Of(v inventory.Server) []string {
 // Files describes the snapshots and logs in data directories.
 type Files struct {
 	Data      safety.Data
+	NoVote    bool     // the server waits for the data of a leader
 	Zxid      int64    // the last one in a file name; the data include at least this transaction
 	Snapshots []string // their paths; nil if there is a log
 	Sizes     string   // the names and sizes of these snapshots
@@ -71,7 +72,7 @@ func List(ctx context.Context, h transport.Host, dirs []string) (Files, error) {
 		}
 		for _, e := range entries {
 			isLog, at, ok := ParseName(e.Name)
-			if !ok {
+			if files.NoVote = files.NoVote || e.Name == storage.RejoinName; !ok {
 				continue
 			}
 			files.Zxid = max(files.Zxid, at)

@@ -47,7 +47,7 @@ func StartInstalled(p *ops.Planner, v inventory.Server, again bool) *plan.Start 
 // StartWith is StartInstalled for a server whose zoo.cfg has this text by the time of its start.
 func StartWith(p *ops.Planner, v inventory.Server, text []byte, again bool) *plan.Start {
 	st := p.Machine.Process(v)
-	if st.PID != 0 && !again {
+	if st.PID != 0 && !again && !founds(p, v) {
 		return nil
 	}
 	initialize(p, v)

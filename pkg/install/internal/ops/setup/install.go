@@ -203,13 +203,17 @@ func auditFolder(p *ops.Planner, v inventory.Server) {
 	}
 }
 
+// founds reports whether a server without data gets a vote at its next start.
+func founds(p *ops.Planner, v inventory.Server) bool {
+	return p.State.Found[v.Name].Data == safety.None && p.State.MayFound(v) && v.Role != inventory.Observer
+}
+
 // initialize plans the file initialize: it is created if the ensemble is new, and removed otherwise.
 func initialize(p *ops.Planner, v inventory.Server) {
 	h, file := p.State.Found[v.Name], spec.InitializeFile(v)
-	wanted := p.State.MayFound(v) && v.Role != inventory.Observer
 	switch {
-	case h.Data != safety.None || h.Runs || wanted == h.MayFound: // a server that has data removes the file itself
-	case wanted:
+	case h.Data != safety.None || founds(p, v) == h.MayFound: // a server that has data removes the file itself
+	case founds(p, v):
 		p.Out.Files = append(p.Out.Files, file)
 		p.Add(v.Name, fmt.Sprintf("create %s: the ensemble is new", file), action.Write(file, nil, p.Machine.MetaFor(v, 0o644)))
 	default:

@@ -117,6 +117,7 @@ func reasonsToRestart(p *ops.Planner, c plan.Launch, st driver.Process) []string
 	add("its name was "+p.Machine.Renamed[v.Name].Name, c.Rename != nil)
 	add("it runs as root", gather.AskAbout(p.Machine, "root "+v.Name, p.Machine.Zkctl(v).RunsAsRoot, st.PID))
 	add("its data directory was deleted", st.Lost && p.State.Found[v.Name].Data == safety.None)
+	add("it waits for data, but the ensemble is new", !st.Lost && founds(p, v))
 	return stale
 }
 
