@@ -15,25 +15,22 @@ const copyKey = "backup.copy"
 // IsEnabled reports whether backups are scheduled for a resolved [Server].
 func (b Backup) IsEnabled() bool { return b.Dir != "" }
 
-// backup completes the section backup of a server. The result is zero if no backups are scheduled.
-func (s *resolver) backup(i int, b Backup, server Server) Backup {
-	if b == (Backup{}) || b.Enabled != nil && !*b.Enabled {
-		return Backup{}
-	}
-	at := s.at(i, "backup.dir", "backup")
-	if b.Dir == "" {
-		if s.inv.places.at(hostPath(i)+".backup.dir", "backup.dir") == nil { // else its variable is not set
-			s.r.fault(at, "add a directory on the hosts, such as dir: /var/backups/zkctl", "backup has no dir")
+// backup completes the section backup of a server, and notes its choices. The result is zero if no backups are scheduled.
+func (s *resolver) backup(i int, b Backup, server *Server) Backup {
+	switch {
+	case b.Enabled != nil && !*b.Enabled:
+		if server.getsDefaults() && (s.inv.Backup.Dir == "" || s.inv.Hosts[i].Backup.Enabled == nil) { // else a host only leaves the ensemble's schedule
+			server.Choices.Backup = TurnedOff
 		}
 		return Backup{}
+	case b.Dir == "" && s.inv.places.at(hostPath(i)+".backup.dir", "backup.dir") != nil: // its variable is not set
+		return Backup{}
+	case b == Backup{} && !server.getsDefaults():
+		return Backup{}
+	case b == Backup{}:
+		server.Choices.Backup = ByDefault
 	}
-	b.Dir = s.path(at, "backup.dir", s.placeholders(at, b.Dir, server), server)
-	for _, dir := range []string{server.Paths.DataDir, server.Paths.DataLogDir, server.Apache.DataDir, server.Apache.DataLogDir} {
-		if dir != "" && (b.Dir == dir || strings.HasPrefix(b.Dir, dir+"/")) {
-			s.r.fault(at, "choose a directory outside of it, on another disk if possible", "backup.dir cannot be in the data directory %s", dir)
-			break
-		}
-	}
+	b.Dir, b.KeepFor = s.backupDir(i, b.Dir, server), max(b.KeepFor, 0)
 	if b.Copy = strings.TrimSpace(b.Copy); b.Copy != "" {
 		b.CopyTimeout = cmp.Or(b.CopyTimeout, Duration(30*time.Minute))
 	} else if b.CopyTimeout != 0 && s.inv.places.at(hostPath(i)+"."+copyKey, copyKey) == nil {
@@ -41,6 +38,20 @@ func (s *resolver) backup(i int, b Backup, server Server) Backup {
 	}
 	b.Enabled, b.Schedule, b.Keep, b.Stagger = new(true), cmp.Or(b.Schedule, "daily"), cmp.Or(b.Keep, 7), cmp.Or(b.Stagger, Duration(2*time.Minute))
 	return b
+}
+
+// backupDir returns the absolute path of backup.dir, or its default.
+func (s *resolver) backupDir(i int, dir string, server *Server) string {
+	if dir == "" {
+		server.Choices.BackupDir = ByDefault
+		return cmp.Or(server.DefaultBackupDirs()...)
+	}
+	at := s.at(i, "backup.dir", "backup")
+	dir = s.path(at, "backup.dir", s.placeholders(at, dir, *server), *server)
+	if data := server.dataDirAround(dir); data != "" {
+		s.r.fault(at, "choose a directory outside of it, on another disk if possible", "backup.dir cannot be in the data directory %s", data)
+	}
+	return dir
 }
 
 // hideCopy keeps messages from quoting the lines of backup.copy in the tree of one file.

@@ -1,6 +1,7 @@
 package inventory_test
 
 import (
+	"fmt"
 	"reflect"
 	"strings"
 	"testing"
@@ -31,14 +32,38 @@ hosts:
 	if wrong := validate(t, schema(t), []byte(text)); wrong != "" {
 		t.Errorf("the schema refuses it: %s", wrong)
 	}
-	if b := resolve(t, "hosts: [{address: a1}]")[0].Backup; b != (inventory.Backup{}) {
-		t.Errorf("without the section: %+v", b)
+}
+
+func TestJobDefaults(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                               "/var/backups/zkctl daily 7, 2d",
+		"paths: {baseDir: /opt/zk}":      "/opt/zk/backups daily 7, 2d",
+		"paths: {dataDir: /var/backups}": "/var/backups-backups daily 7, 2d",
+		"backup: {keep: 14}":             "/var/backups/zkctl daily 14, 2d",
+		"backup: {enabled: false}":       "  0, 2d",
+		"purge: {keepFor: 0}":            "/var/backups/zkctl daily 7, ",
+		"purge: {keepFor: 0h}":           "/var/backups/zkctl daily 7, ",
+		"purge: {enabled: false}":        "/var/backups/zkctl daily 7, 2d",
+		"connection: local":              "  0, ",
+		"engine: apache\napache: {version: 3.8.4, config: /c/zoo.cfg, dataDir: /d, user: zk, unit: zk}": "  0, ",
+	} {
+		text += "\nhosts: [{address: 127.0.0.1}]\n"
+		v := resolve(t, text)[0]
+		if got := fmt.Sprintf("%s %s %d, %s", v.Backup.Dir, v.Backup.Schedule, v.Backup.Keep, v.Purge.KeepFor); got != want {
+			t.Errorf("%s: %q, want %q", text, got, want)
+		}
+		if wrong := validate(t, schema(t), []byte(text)); wrong != "" {
+			t.Errorf("%s: the schema refuses it: %s", text, wrong)
+		}
+	}
+	servers := resolve(t, "purge: {keepFor: 7d}\nhosts: [{address: a1}, {address: a2, purge: {keepFor: 0}}]")
+	if a, b := servers[0].WithoutDefaults(), servers[1]; a.Purge.KeepFor.String() != "7d" || a.Backup.IsEnabled() || b.Purge.KeepFor != 0 {
+		t.Errorf("got %+v, %+v and %+v", a.Purge, a.Backup, b.Purge)
 	}
 }
 
 func TestBackupFaults(t *testing.T) {
 	for section, want := range map[string]string{
-		"{schedule: daily}":                          "backup has no dir",
 		"{dir: backups}":                             "backup.dir must be an absolute path",
 		"{dir: /tmp}":                                "system directory",
 		"{dir: /var/lib/zkctl/zkdata/old}":           "cannot be in the data directory",

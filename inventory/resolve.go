@@ -35,6 +35,7 @@ type Server struct {
 	Config        Config  // zoo.cfg settings that no other field contains
 	Purge         Purge   // Enabled is not nil
 	Backup        Backup  // zero, or complete with its defaults
+	Choices       Choices `json:"-"`
 
 	unset unsetValues
 }
@@ -143,7 +144,8 @@ func (s *resolver) server(i int) Server {
 	out.Service.Group = cmp.Or(out.Service.Group, out.Service.User)
 	out.Engine = cmp.Or(set.Engine, EngineZkctl)
 	out.Apache = s.apache(i, set.Apache, out)
-	out.Backup = s.backup(i, set.Backup, out)
+	out.Backup = s.backup(i, set.Backup, &out)
+	out.keepFor()
 	s.autopurge(i, out)
 	s.secure(i, &out, set.TLS)
 	out.Auth = s.auth(out)

@@ -103,7 +103,8 @@ type Settings struct {
 	// Purge describes when old snapshots and transaction logs are deleted.
 	Purge Purge `yaml:"purge,omitempty"`
 
-	// Backup describes the backups that each host makes of its own server. Default: none.
+	// Backup describes the backups that each host makes of its own server. Default: one a day, or none with connection: local
+	// or with the section apache.
 	Backup Backup `yaml:"backup,omitempty"`
 }
 
@@ -228,6 +229,10 @@ type Paths struct {
 
 	// LogDir is the directory of the server's log messages. Default: /var/log/zkctl.
 	LogDir string `yaml:"logDir,omitempty"`
+
+	// AllowVolatile lets zkctl put a server's data in memory or into a temporary directory, where a reboot may delete them.
+	// With connection: local, that is always allowed. Default: false.
+	AllowVolatile bool `yaml:"allowVolatile,omitempty"`
 }
 
 // Ports are the TCP ports of a server. Each must be different.
@@ -456,7 +461,8 @@ type Purge struct {
 	Keep int `yaml:"keep,omitempty" jsonschema:"minimum=3"`
 
 	// KeepFor is how far the snapshots and logs reach back at least, such as 48h or 7d. It keeps more of them than keep if
-	// that is needed. A disk that is almost full shortens it.
+	// that is needed. A disk that is almost full shortens it, and 0 turns it off. Default: 48h, or 0 with connection: local or
+	// with the section apache.
 	KeepFor Age `yaml:"keepFor,omitempty"`
 
 	// Schedule is hourly, daily, weekly, a time of day such as "03:30", a number of hours such as
@@ -470,11 +476,13 @@ type Purge struct {
 
 // Backup describes the backups that each host makes of its own server.
 type Backup struct {
-	// Enabled is false to make no backups, for instance on one host. Default: true if the section has another key.
+	// Enabled is false to make no backups, for instance on one host. Default: true, but with connection: local or with the
+	// section apache only if this section has another key.
 	Enabled *bool `yaml:"enabled,omitempty"`
 
-	// Dir is the directory for the backups on each host, such as /var/backups/zkctl. It is required. Hosts may share it,
-	// as with NFS. {name} is replaced with the name of the host and {ensemble} with the name of the ensemble.
+	// Dir is the directory for the backups on each host. Hosts may share it, as with NFS. {name} is replaced with the name of
+	// the host and {ensemble} with the name of the ensemble. Default: /var/backups/zkctl, or backups below paths.baseDir. If the
+	// server's account cannot have that directory, the path of dataDir with -backups at its end.
 	Dir string `yaml:"dir,omitempty"`
 
 	// Schedule has the same forms as purge.schedule, such as "02:30" or 6h, in the time zone of the host. Default: daily.

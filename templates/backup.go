@@ -2,11 +2,19 @@ package templates
 
 import (
 	"path"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/trial"
 )
+
+// MissedVariable tells zkctl server backup to make a backup only if one was missed. With a flag, the job would fail after a
+// rollback to a release that does not know it.
+const MissedVariable = "ZKCTL_BACKUP_MISSED"
+
+const missed = MissedVariable + "=yes"
 
 // Backup is the scheduled backup of one server.
 type Backup struct {
@@ -19,6 +27,7 @@ type Backup struct {
 	Cron        string        // schedule for cron, five fields
 	Timeout     time.Duration // after which systemd ends a run
 	LogFile     string        // absolute path for the output of runs by cron; the record of the backups is beside it
+	MakesUp     bool          // cron also gets a line that makes up for a missed backup at boot
 
 	Dir                 string // of the backups; may be empty
 	DataDir, DataLogDir string // of the server; may be empty
@@ -37,15 +46,29 @@ func (b Backup) ExecStart() []string {
 }
 
 // Service returns the unit file NAME.service.
-func (b Backup) Service() ([]byte, error) {
+func (b Backup) Service() ([]byte, error) { return b.service("") }
+
+// MissedService returns the unit file NAME-missed.service, which runs at boot.
+func (b Backup) MissedService() ([]byte, error) { return b.service(missed) }
+
+func (b Backup) service(missed string) ([]byte, error) {
 	if err := b.checks().err(); err != nil {
 		return nil, err
 	}
 	return render("backup.service.tmpl", struct {
 		Backup
-		Sandbox sandbox
-		Trial   string
-	}{b, newSandbox(b.Systemd, b.Links, nil, b.dirs()), trial.EnvironmentFile(b.Name)})
+		Sandbox       sandbox
+		Trial, Missed string
+	}{b, newSandbox(b.Systemd, b.Links, nil, b.dirs()), trial.EnvironmentFile(b.Name), missed})
+}
+
+// ServerDropIn returns a drop-in for the unit of the server that lets it write to Dir, or nil if the host's systemd cannot do that.
+// The server also starts without the directory.
+func (b Backup) ServerDropIn() []byte {
+	if b.Systemd > 0 && b.Systemd < exceptionsSince || !utf8.ValidString(b.Dir) {
+		return nil
+	}
+	return []byte(writtenBy + "# A server whose disk fills deletes its oldest backups.\n[Service]\nReadWritePaths=" + unitWord("-"+b.Dir) + "\n")
 }
 
 // Timer returns the unit file NAME.timer. It has no random delay, because the hosts take turns.
@@ -58,21 +81,35 @@ func (b Backup) CronFile() ([]byte, error) {
 	return cronFile(b.User, b.cronLine)
 }
 
-// CrontabLine returns the backup as one line for the crontab of the server's user, without a line ending.
+// CrontabLine returns the backup as lines for the crontab of the server's user, without the last line ending.
 func (b Backup) CrontabLine() (string, error) { return b.cronLine("") }
 
-// RootCrontabLine returns the backup as one line for root's crontab. The backup runs as User.
+// RootCrontabLine returns those lines for root's crontab. The backup runs as User.
 func (b Backup) RootCrontabLine() (string, error) {
 	line, err := b.CrontabLine()
 	if err != nil || b.User == "" || b.User == "root" {
 		return line, err
 	}
-	const script = `exec "$0" server backup --scheduled --job "$1" >>"$2" 2>&1`
-	return b.Cron + " " + cronCommand(asAccount(b.User, script, b.Binary, b.JobFile, b.LogFile)), nil
+	command := func(variables string) string {
+		return cronCommand(asAccount(b.User, variables+`exec "$0" server backup --scheduled --job "$1" >>"$2" 2>&1`, b.Binary, b.JobFile, b.LogFile))
+	}
+	return b.Cron + " " + command("") + b.atBoot(command(missed+" ")), nil
 }
 
 func (b Backup) cronLine(user string) (string, error) {
-	return b.checks().cronLine(b.Cron, user, shellCommand(b.ExecStart()), b.LogFile)
+	line, err := b.checks().cronLine(b.Cron, user, shellCommand(b.ExecStart()), b.LogFile)
+	if err != nil {
+		return "", err
+	}
+	return line + b.atBoot(user+missed+" "+strings.TrimPrefix(line, b.Cron+" "+user)), nil
+}
+
+// atBoot returns the second line for cron after a line break, or "".
+func (b Backup) atBoot(command string) string {
+	if !b.MakesUp {
+		return ""
+	}
+	return "\n@reboot " + command
 }
 
 func (b Backup) checks() *checks {

@@ -32,18 +32,34 @@ func KeepForOfPurge(text string) (keepFor time.Duration) {
 	return keepFor
 }
 
-// KeepOfPurge returns the number of snapshots that a scheduled purge of configFile keeps. line is the ExecStart= of its unit
-// or its line for cron. The result is 0 for any other line, also for a purge with further flags.
-func KeepOfPurge(line, configFile string) int {
-	if strings.HasPrefix(strings.TrimSpace(line), "#") {
-		return 0
+// PurgeNoteName is the name of the file beside zoo.cfg that says what a purge keeps, if the server cannot read a schedule.
+const PurgeNoteName = "zkctl.purge"
+
+// writtenBy begins the files that zkctl may replace and remove.
+const writtenBy = "# Written by zkctl; zkctl install overwrites changes made here.\n"
+
+// Note returns the file [PurgeNoteName]. It has the command of the purge unless Keep is 0.
+func (p Purge) Note() []byte {
+	line := p.assignments()
+	if p.Keep > 0 {
+		line += cronCommand(shellCommand(p.ExecStart()))
 	}
-	words := []string{"purge", "--config", configFile, "--keep"}
-	command := regexp.QuoteMeta(unitCommand(words)) + "|" + regexp.QuoteMeta(cronCommand(shellCommand(words)))
-	m := regexp.MustCompile(` (?:` + command + `) ([0-9]+)(?: >>.*)?\s*$`).FindStringSubmatch(line)
+	return []byte(writtenBy + "# What a purge of this server keeps.\n" + strings.TrimSpace(line) + "\n")
+}
+
+var purgeLine = regexp.MustCompile(`^\s*[^#\s].* purge --config (.+?) --keep ([0-9]+)(?: --data-dir (.+?) --data-log-dir .+?)?(?: >>.*)?\s*$`)
+
+// ParsePurge returns ConfigFile, Keep and DataDir of a scheduled purge. line is the ExecStart= of its unit or its line for cron.
+// Keep is 0 for any other line, also for a purge with further flags.
+func ParsePurge(line string) Purge {
+	m := purgeLine.FindStringSubmatch(line)
 	if m == nil {
-		return 0
+		return Purge{}
 	}
-	keep, _ := strconv.Atoi(m[1]) // the greatest number if it is too large
-	return keep
+	unquote := strings.NewReplacer(`'`, ``, `\%`, `%`)
+	if strings.HasPrefix(strings.TrimSpace(line), "ExecStart=") {
+		unquote = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `"`, ``, `%%`, `%`, `$$`, `$`)
+	}
+	keep, _ := strconv.Atoi(m[2]) // the greatest number if it is too large
+	return Purge{ConfigFile: unquote.Replace(m[1]), Keep: keep, DataDir: unquote.Replace(m[3])}
 }

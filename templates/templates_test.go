@@ -60,7 +60,7 @@ func purge() Purge {
 func backup() Backup {
 	return Backup{
 		Name: "zkctl-zk1-backup", Description: "Backup of zk1", Binary: "/bin/sh", JobFile: "/etc/my zk/zkctl-backup.json", User: "daemon", Group: "daemon",
-		OnCalendar: "*-*-* 02:30:00", Cron: "30 2 * * *", Timeout: time.Hour, LogFile: "/var/log/zkctl/backup.log",
+		OnCalendar: "*-*-* 02:30:00", Cron: "30 2 * * *", Timeout: time.Hour, LogFile: "/var/log/zkctl/backup.log", MakesUp: true,
 	}
 }
 
@@ -82,26 +82,27 @@ func TestGolden(t *testing.T) {
 	oddPurge := purge()
 	oddPurge.ConfigFile, oddPurge.User, oddPurge.LogFile = "/srv/50% of $x/zoo.cfg", "", ""
 	for name, f := range map[string]func() ([]byte, error){
-		"zoo.cfg":            zooCfg().Render,
-		"zoo-observer.cfg":   observer.Render,
-		"zoo-alone.cfg":      alone.Render,
-		"zkctl-zk1.service":  unit().Render,
-		"zkctl-odd.service":  oddUnit().Render,
-		"purge.service":      purge().Service,
-		"purge.timer":        purge().Timer,
-		"purge.cron":         purge().CronFile,
-		"purge.crontab":      func() ([]byte, error) { return asBytes(oddPurge.CrontabLine()) },
-		"backup.service":     backup().Service,
-		"backup.timer":       backup().Timer,
-		"backup.cron":        backup().CronFile,
-		"init.sh":            boot().InitScript,
-		"boot.cron":          boot().CronFile,
-		"boot.crontab":       func() ([]byte, error) { return asBytes(boot().CrontabLine()) },
-		"boot-root.crontab":  func() ([]byte, error) { return asBytes(boot().RootCrontabLine()) },
-		"purge-root.crontab": func() ([]byte, error) { return asBytes(purge().RootCrontabLine()) },
-		"rc.local":           boot().LocalBlock,
-		"profile.sh":         profile().Render,
-		"myid":               func() ([]byte, error) { return MyID(7), nil },
+		"zoo.cfg":               zooCfg().Render,
+		"zoo-observer.cfg":      observer.Render,
+		"zoo-alone.cfg":         alone.Render,
+		"zkctl-zk1.service":     unit().Render,
+		"zkctl-odd.service":     oddUnit().Render,
+		"purge.service":         purge().Service,
+		"purge.timer":           purge().Timer,
+		"purge.cron":            purge().CronFile,
+		"purge.crontab":         func() ([]byte, error) { return asBytes(oddPurge.CrontabLine()) },
+		"backup.service":        backup().Service,
+		"backup-missed.service": backup().MissedService,
+		"backup.timer":          backup().Timer,
+		"backup.cron":           backup().CronFile,
+		"init.sh":               boot().InitScript,
+		"boot.cron":             boot().CronFile,
+		"boot.crontab":          func() ([]byte, error) { return asBytes(boot().CrontabLine()) },
+		"boot-root.crontab":     func() ([]byte, error) { return asBytes(boot().RootCrontabLine()) },
+		"purge-root.crontab":    func() ([]byte, error) { return asBytes(purge().RootCrontabLine()) },
+		"rc.local":              boot().LocalBlock,
+		"profile.sh":            profile().Render,
+		"myid":                  func() ([]byte, error) { return MyID(7), nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := f()
@@ -231,7 +232,7 @@ func TestUnitsVerify(t *testing.T) {
 	for name, f := range map[string]func() ([]byte, error){
 		"zkctl-zk1.service": unit().Render, "zkctl-odd.service": oddUnit().Render,
 		p.Name + ".service": p.Service, p.Name + ".timer": p.Timer,
-		backup().Name + ".service": backup().Service, backup().Name + ".timer": backup().Timer,
+		backup().Name + ".service": backup().Service, backup().Name + ".timer": backup().Timer, backup().Name + "-missed.service": backup().MissedService,
 	} {
 		text, err := f()
 		testutil.Must(t, err)
@@ -268,9 +269,11 @@ func TestRootCrontabLines(t *testing.T) {
 		{b.RootCrontabLine, "@reboot ", "zookeeper:<server><start><--config><" + b.ConfigFile + "><--log-file><" + log + ">"},
 		{p.RootCrontabLine, "30 3 * * * ", "zookeeper:<purge><--config><" + b.ConfigFile + "><--keep><3>"},
 		{job.RootCrontabLine, "30 2 * * * ", "zookeeper:<server><backup><--scheduled><--job><" + job.JobFile + ">"},
+		{job.RootCrontabLine, "@reboot ", "zookeeper:<server><backup><--scheduled><--job><" + job.JobFile + ">"},
 	} {
 		line, err := tc.line()
-		command, ok := strings.CutPrefix(line, tc.when)
+		_, command, ok := strings.Cut("\n"+line, "\n"+tc.when)
+		command, _, _ = strings.Cut(command, "\n")
 		if err != nil || !ok {
 			t.Fatalf("%q, %v", line, err)
 		}

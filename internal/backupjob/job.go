@@ -25,6 +25,9 @@ const (
 	CopyName = "zkctl-backup-copy.sh"
 )
 
+// DropInName is the name of the drop-in that lets the unit of a server delete backups.
+const DropInName = "zkctl-backup.conf"
+
 // FileVariable is the environment variable in which the copy command gets the path of the new backup.
 const FileVariable = "ZKCTL_BACKUP_FILE"
 

@@ -72,8 +72,8 @@ func (j Job) WriteRecord(r Record) error {
 	return os.Rename(temporary, j.Record)
 }
 
-// State combines a job from [Parse] with its record. written is the time of the job's file, in the zone of its host.
-func (j Job) State(file string, written time.Time, r Record) *fourletter.Backup {
+// due returns the first scheduled time that has no good backup. ok is false if the job is not from [Parse].
+func (j Job) due(written time.Time, r Record) (due time.Time, ok bool) {
 	since := r.Good
 	if since.IsZero() && !r.First.IsZero() {
 		since = r.First.Add(-time.Duration(r.Delay) - time.Minute) // that run was due too
@@ -81,11 +81,23 @@ func (j Job) State(file string, written time.Time, r Record) *fourletter.Backup 
 	if since.IsZero() || r.Cron != j.Cron && written.After(since) { // a new schedule has not missed earlier runs
 		since = written
 	}
-	s, err := parseCron(j.Cron)
-	if err != nil {
+	return Next(j.Cron, since.In(written.Location()))
+}
+
+// Missed reports whether a scheduled time has passed without a good backup, or the last run has not ended. written is as for
+// [Job.State].
+func (j Job) Missed(written time.Time, r Record, now time.Time) bool {
+	due, ok := j.due(written, r)
+	return r.Busy || ok && !now.Before(due) || r.Good.IsZero() && !r.First.IsZero()
+}
+
+// State combines a job from [Parse] with its record. written is the time of the job's file, in the zone of its host.
+func (j Job) State(file string, written time.Time, r Record) *fourletter.Backup {
+	due, ok := j.due(written, r)
+	if !ok {
 		return nil
 	}
-	deadline := s.next(since.In(written.Location())).Add(time.Duration(r.Delay) + Grace)
+	deadline := due.Add(time.Duration(r.Delay) + Grace)
 	return &fourletter.Backup{Good: r.Good, File: r.File, Tried: r.Tried, Error: r.Error, Busy: r.Busy, Deadline: deadline.UTC(), Job: file}
 }
 

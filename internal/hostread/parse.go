@@ -32,7 +32,7 @@ func (f *Facts) readUnit(o output) {
 		case "Result":
 			f.Unit.Result = value
 		case "DropInPaths":
-			f.Unit.DropIns = value
+			f.Unit.DropIns = strings.Join(slices.DeleteFunc(strings.Fields(value), func(file string) bool { return strings.HasSuffix(file, "/"+backupjob.DropInName) }), " ")
 		case "ExecMainPID":
 			f.lastPID = value
 		case "ExecMainStatus":
@@ -269,7 +269,7 @@ func (f *Facts) readCertificates(o output) {
 func (f *Facts) readBackup(o output) {
 	record := strings.TrimSpace(o.first().Body)
 	if v := f.Place.Server; v != nil {
-		f.BackupWanted, f.BackupBinary = v.Backup.IsEnabled(), v.Paths.Binary
+		f.BackupWanted, f.BackupBinary = v.WithoutDefaults().Backup.IsEnabled(), v.Paths.Binary
 	}
 	first, text, _ := strings.Cut(o.Body, "\n")
 	seconds, err := strconv.ParseInt(first, 10, 64)

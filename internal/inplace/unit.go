@@ -84,7 +84,7 @@ func (s System) UnitVersion() (string, error) {
 		case key == "NeedDaemonReload" && value == "yes":
 			return "", errors.New("the unit has changed, and needs systemctl daemon-reload")
 		case key == "FragmentPath", key == "DropInPaths":
-			units = append(units, strings.Fields(value)...)
+			units = append(units, slices.DeleteFunc(strings.Fields(value), canWait)...)
 		case key == "EnvironmentFile", key == "EnvironmentFiles":
 			pattern, _, _ := strings.Cut(value, " (ignore_errors=")
 			files = append(files, s.glob(pattern)...)
@@ -107,6 +107,9 @@ func (s System) UnitVersion() (string, error) {
 	groups, _ := s.Run("id", "-G", "--", strings.TrimSpace(account)) // an account without a name has none
 	return strings.Join([]string{sum(settings...), sum(credentials...), sum(groups)}, " "), nil
 }
+
+// canWait reports whether a drop-in is zkctl's own for the backups, which is not worth the connections of the clients.
+func canWait(file string) bool { return path.Base(file) == "zkctl-backup.conf" }
 
 func sum(texts ...string) string {
 	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", texts)))

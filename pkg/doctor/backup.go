@@ -26,7 +26,7 @@ func backups(f Facts) []Finding {
 	for _, s := range f.Servers {
 		b := s.backup()
 		if b == nil {
-			if h := s.Host; h != nil && h.BackupWanted && h.Denied == "" {
+			if h := s.Host; h != nil && (h.BackupWanted || f.fault(s, hostfact.Backup) != nil) && h.Denied == "" {
 				out = append(out, Finding{Code: BackupFails, On: s.Name, What: "the inventory has a backup, but none is scheduled on this host",
 					Advice: "install the inventory", Commands: commands("zkctl install " + f.Inventory)})
 			}

@@ -62,11 +62,11 @@ func TestBackupSchedule(t *testing.T) {
 			}
 			return plan, state + h.crontab
 		}
-		apply("zk1", inventory.Backup{})
+		apply("zk1", inventory.Backup{Enabled: new(false)})
 		h.write("5")
 
 		plan, state := apply("zk1", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})
-		if plan.of.Restarts("zk1") || strings.Count(state, "server backup --scheduled") != 1 || h.files["/backup"].owner != "zookeeper" || h.files["/etc/zkctl/zkctl-backup-copy.sh"].mode.Perm() != 0o600 {
+		if plan.of.Restarts("zk1") || strings.Count(state, "server backup --scheduled") != 2 || strings.Count(state, "ZKCTL_BACKUP_MISSED=yes") != 1 || h.files["/backup"].owner != "zookeeper" || h.files["/etc/zkctl/zkctl-backup-copy.sh"].mode.Perm() != 0o600 {
 			t.Errorf("%s: after %q there is\n%s", scheduler, lines(plan), state)
 		}
 		for _, c := range plan.Hosts[0].Changes {
@@ -76,11 +76,11 @@ func TestBackupSchedule(t *testing.T) {
 		}
 		h.files["/backup/a.tar.gz"] = &fakeFile{}
 
-		if _, state = apply("a", inventory.Backup{Dir: "/backup"}); strings.Count(state, "server backup --scheduled") != 1 || strings.Contains(state, "zk1-backup") || strings.Contains(state, "hunter2") {
+		if _, state = apply("a", inventory.Backup{Dir: "/backup"}); strings.Count(state, "server backup --scheduled") != 2 || strings.Count(state, "ZKCTL_BACKUP_MISSED=yes") != 1 || strings.Contains(state, "zk1-backup") || strings.Contains(state, "hunter2") {
 			t.Errorf("%s: after a rename there is\n%s", scheduler, state)
 		}
-		if _, state = apply("a", inventory.Backup{}); strings.Contains(state, "backup") {
-			t.Errorf("%s: without the section there is\n%s", scheduler, state)
+		if _, state = apply("a", inventory.Backup{Enabled: new(false)}); strings.Contains(state, "backup") {
+			t.Errorf("%s: without backups there is\n%s", scheduler, state)
 		}
 
 		apply("a", inventory.Backup{Dir: "/backup", Copy: "upload hunter2"})

@@ -88,7 +88,7 @@ func newFakeHost(t *testing.T, name string, systemd bool) *fakeHost {
 	if systemd {
 		h.facts.Systemd, h.facts.Init = true, "systemd"
 	}
-	for _, d := range []string{"/", "/etc", "/etc/systemd/system", "/etc/init.d", "/etc/cron.d", "/etc/profile.d", "/usr/local/bin", "/var/lib", "/var/log", "/run"} {
+	for _, d := range []string{"/", "/etc", "/etc/systemd/system", "/etc/init.d", "/etc/cron.d", "/etc/profile.d", "/usr/local/bin", "/var/backups", "/var/lib", "/var/log", "/run"} {
 		h.mkdir(d)
 	}
 	return h
@@ -319,6 +319,8 @@ func (h *fakeHost) command(cmd transport.Command) (out string, code int, err err
 		if argv[1] == "4lw" || argv[1] == "server" && argv[2] == "status" {
 			return "", 1, nil
 		}
+	case "/usr/local/bin/zkctl.previous": // before a rollback, for the help of server backup
+		return "--scheduled", 0, nil
 	case "/bin/sh":
 		return h.script(argv[2], argv[4:], cmd)
 	}

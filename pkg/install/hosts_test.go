@@ -14,7 +14,7 @@ import (
 // under the server's account. If an earlier release started the server as root, this is corrected.
 func TestRootCrontabUsesServiceAccount(t *testing.T) {
 	h := newFakeHost(t, "zk1", false)
-	h.facts.CronDir, h.facts.Tools = false, map[string]string{"crontab": "/usr/bin/crontab", "runuser": "/sbin/runuser"}
+	h.facts.CronDir, h.facts.Tools = false, map[string]string{"cron": "/usr/sbin/cron", "crontab": "/usr/bin/crontab", "runuser": "/sbin/runuser"}
 	const others = "@daily /usr/bin/backup\n"
 	h.crontab = others + "@reboot /usr/local/bin/zkctl server start --config /etc/zkctl/zoo.cfg --log-file /var/log/zkctl/zookeeper.log\n" +
 		"0 0 * * * /usr/local/bin/zkctl purge --config /etc/zkctl/zoo.cfg --keep 3 >>/var/log/zkctl/purge.log 2>&1\n"
@@ -27,8 +27,8 @@ func TestRootCrontabUsesServiceAccount(t *testing.T) {
 	s := fakeSession(t, h, inv, takeOver)
 	applyAll(t, s)
 	crontab := strings.Split(strings.TrimSpace(h.crontab), "\n")
-	if len(crontab) != 3 || !strings.HasPrefix(crontab[1], "@reboot su -s /bin/sh -c ") || !strings.HasPrefix(crontab[2], "0 0 * * * su -s /bin/sh -c ") ||
-		strings.Count(h.crontab, " zookeeper /usr/local/bin/zkctl /etc/zkctl/zoo.cfg ") != 2 {
+	if len(crontab) != 5 || !strings.HasPrefix(crontab[1], "@reboot su -s /bin/sh -c ") || !strings.HasPrefix(crontab[2], "0 0 * * * su -s /bin/sh -c ") ||
+		strings.Count(h.crontab, " zookeeper /usr/local/bin/zkctl /etc/zkctl/zoo.cfg ") != 2 || strings.Count(h.crontab, " zookeeper /usr/local/bin/zkctl /etc/zkctl/zkctl-backup.json ") != 2 {
 		t.Errorf("the crontab of root is\n%s", h.crontab)
 	}
 	if h.byRoot || !h.daemon {

@@ -61,11 +61,12 @@ func TestPlans(t *testing.T) {
 			if tc.before != nil {
 				applyAll(t, f.session(t, tc.before, nil))
 			}
-			plan, err := tc.plan(f.session(t, tc.now, program), t.Context())
+			s := f.session(t, tc.now, program)
+			plan, err := tc.plan(s, t.Context())
 			must(t, err)
 			text, err := json.MarshalIndent(plan, "", " ")
 			must(t, err)
-			golden(t, "plan-"+tc.name+".json", string(text)+"\n")
+			golden(t, "plan-"+tc.name+".json", strings.ReplaceAll(string(text), s.EnsembleID(), "0123456789abcdef")+"\n")
 		})
 	}
 }

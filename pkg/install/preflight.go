@@ -55,7 +55,7 @@ func (s *scope) preflight(ctx context.Context, checks func(plan.Inputs) []prefli
 		s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }, s.hosts.ReadTraits, s.state.ReadMembership, s.state.ReadHosts)); err != nil {
 		return nil, err
 	}
-	think := []func(){func() { findings = findingsOf(checks(s.inputs())) }}
+	think := []func(){func() { s.state.FitJobs(spec.Mode{NewDefaults: true}) }, func() { findings = findingsOf(checks(s.inputs())) }}
 	if !s.opts.Lock && s.opts.KeepFacts { // the plan needs them next
 		think = append(think, s.hosts.ReadPrograms)
 	}

@@ -81,6 +81,7 @@ func variables() []variableGroup {
 			{"ZKCTL_DAEMON", "marks the server that `zkctl server start` has started in the background"},
 			{"ZKCTL_PART_OF_RUN", "marks a command on a host whose change is recorded by the run that started it"},
 			{"ZKCTL_TRIAL", "makes the purge, the backup or `zkctl server start` only check its access to the files, when `zkctl install` tries them"},
+			{"ZKCTL_BACKUP_MISSED", "tells the backup job at boot to run only if a backup was missed"},
 			{"ZKCTL_PURGE_KEEP_FOR", "passes `purge.keepFor` of the inventory to the scheduled purge"},
 			{"ZKCTL_TEST_LIMITS", "a seed with which a test gives a server very small buffers and queues"},
 			{"ZKCTL_TEST_KILL_AT", "the step of a restart in place at which a test kills a server"},

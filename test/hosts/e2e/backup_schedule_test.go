@@ -56,10 +56,14 @@ func scheduledBackups(t *testing.T, w *world) {
 	must(t, away.Boot(t.Context()))
 	w.Healthy(t, inv)
 	listed := regexp.MustCompile(`\S+:/\S+\.tar\.gz`).FindString(w.OK(t, "backup", "list", "-i", inv).All())
+	awaitIn(t, away, "ls "+backupDir+"/*.tar.gz") // it makes up for the backup that it has missed
 	says(t, w.OK(t, "backup", "verify", "-i", inv, listed).All(), "valid")
 	w.backupFindings(t, inv, h)
+	must(t, h.Reboot(t.Context())) // its last backup is from 2021 now, and its timer has missed nothing
+	awaitIn(t, h, `! grep '"good":"2021' /var/log/zkctl/backup.*.json`)
+	w.Healthy(t, inv)
 
-	w.OK(t, "install", "-i", plain, "--yes", "--revert")
+	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{extra: "backup: {enabled: false}"}), "--yes", "--revert")
 	harness.ExecAll(t, w.Servers, `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
 	execIn(t, h, "ls "+backupDir+"/*.tar.gz")
 

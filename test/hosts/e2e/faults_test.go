@@ -127,7 +127,7 @@ func hungServer(t *testing.T, w *world) {
 	h := w.Others(w.Leader(t, inv))[0]
 	t.Logf("WatchdogSec and TimeoutStopSec are %s", execIn(t, h, `systemctl show -p WatchdogUSec -p TimeoutStopUSec --value zkctl-$1 | tr '\n' ' '`, h.Name))
 	// Repeat it with shorter timeouts.
-	execIn(t, h, `mkdir /etc/systemd/system/zkctl-$1.service.d && cd /etc/systemd/system/zkctl-$1.service.d &&
+	execIn(t, h, `mkdir -p /etc/systemd/system/zkctl-$1.service.d && cd /etc/systemd/system/zkctl-$1.service.d &&
 printf '[Service]\nWatchdogSec=2s\nTimeoutStopSec=2s\nRestartSec=1s\n' >quick.conf && systemctl daemon-reload && systemctl restart zkctl-$1`, h.Name)
 	w.Healthy(t, inv)
 	pid := serverPID(t, h)

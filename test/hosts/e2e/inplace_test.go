@@ -55,8 +55,8 @@ func keepConnections(t *testing.T, w *world) {
 func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 	unit := "zkctl-" + h.Name + ".service"
 	dir := "/etc/systemd/system/" + unit + ".d"
-	execIn(t, h, fmt.Sprintf(`mkdir %s && printf '[Service]\nEnvironment=MARK=1\n' >%[1]s/mark.conf && systemctl daemon-reload`, dir))
-	defer execIn(t, h, "rm -r "+dir+" && systemctl daemon-reload && systemctl restart "+unit)
+	execIn(t, h, fmt.Sprintf(`mkdir -p %s && printf '[Service]\nEnvironment=MARK=1\n' >%[1]s/mark.conf && systemctl daemon-reload`, dir))
+	defer execIn(t, h, "rm "+dir+"/mark.conf && systemctl daemon-reload && systemctl restart "+unit)
 	restart := []string{"restart", "-i", inv, "--yes", "--only", h.Name}
 	says(t, w.OK(t, restart...).Stdout, "the unit has changed")
 	pid := serverPID(t, h)

@@ -71,8 +71,8 @@ func (w *world) checkDegraded(t *testing.T, inv string) {
 func purgeAndSchedule(t *testing.T, w *world) {
 	w.bare(t)
 	// With snapCount 100, a snapshot is due after 200 transactions.
-	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, schedule: "03:30"}`})
-	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 2d, schedule: "03:30"}`})
+	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 0, schedule: "03:30"}`})
+	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, schedule: "03:30"}`}) // it keeps 48 hours by default
 	w.OK(t, "install", "-i", history, "--yes")
 	w.Healthy(t, inv)
 	w.makeSnapshots(t, w.Servers[:1], 5)
@@ -80,6 +80,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	h := w.Servers[0]
 	w.runSchedule(t, h)
 	w.OK(t, "purge", "-i", history)
+	execIn(t, h, ". /etc/profile.d/zkctl.sh && zkctl purge && cp /etc/zkctl/zoo.cfg /tmp/copy.cfg && zkctl purge --config /tmp/copy.cfg")
 	if n := snapshots(t, h); n <= 5 {
 		t.Errorf("%d snapshots are left in spite of keepFor", n)
 	}

@@ -92,7 +92,7 @@ func TestToolSets(t *testing.T) {
 
 // wholeLife runs from the installation to the removal. ssh has further keys of that section, and more has further commands.
 func wholeLife(t *testing.T, w *world, user, ssh string, more ...[]string) {
-	spec := inventorySpec{ssh: "user: " + user + ssh, extra: "purge: {keep: 3}\nbackup: {dir: " + backupDir + "}"}
+	spec := inventorySpec{ssh: "user: " + user + ssh, extra: "purge: {keep: 3, keepFor: 0}\nbackup: {dir: " + backupDir + "}"}
 	inv := w.inventory(t, spec)
 	ends := func(code int, args ...string) string {
 		t.Helper()

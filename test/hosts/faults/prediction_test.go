@@ -78,7 +78,7 @@ fire() {
 	fi
 	cp -a /etc/cron.d /run/cron.d
 	trap 'cp -a /run/cron.d/. /etc/cron.d; rm -r /run/cron.d' EXIT
-	sed -i -E '/zkctl (purge|server backup)/s/^([^ ]+ ){5}/@reboot /' /etc/cron.d/*
+	sed -i -E '/^[^@].*zkctl (purge|server backup)/s/^([^ ]+ ){5}/@reboot /' /etc/cron.d/*
 	/etc/init.d/cron stop >/dev/null; rm -f /run/crond.reboot; /etc/init.d/cron start >/dev/null
 }
 purged() { [ "$(snapshots)" -le 3 ]; }

@@ -22,6 +22,7 @@ const (
 	inventory = `name: faults
 ssh: {user: root}
 backup: {dir: /var/backups/zkctl, stagger: 1s}
+purge: {keepFor: 0}
 config: {tickTime: 500, initLimit: 20, syncLimit: 10, snapCount: 100}
 hosts:
   - {name: h1, address: h1}

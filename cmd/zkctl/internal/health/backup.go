@@ -37,7 +37,7 @@ func (s *Survey) writeLastBackup(w io.Writer) {
 		fmt.Fprintf(w, "  last backup: %s: %s\n", ago(last.Time), ui.Printable(ui.OneLine(strings.TrimSuffix(last.Server+":"+last.File, ":"))))
 	case reported:
 		fmt.Fprintln(w, "  last backup: none yet")
-	case slices.ContainsFunc(s.Targets, func(t target.Target) bool { return t.Server != nil && t.Server.Backup.IsEnabled() }):
+	case slices.ContainsFunc(s.Targets, func(t target.Target) bool { return t.Server != nil && t.Server.WithoutDefaults().Backup.IsEnabled() }):
 		fmt.Fprintln(w, "  last backup: no server reports one; zkctl doctor reads the hosts")
 	}
 }

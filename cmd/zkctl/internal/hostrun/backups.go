@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/parallel"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/backup"
@@ -98,17 +99,7 @@ func (o *Options) ListBackups(ctx context.Context) ([]backup.Entry, error) {
 	var mu sync.Mutex
 	all := []backup.Entry{}
 	err := o.eachHost(ctx, "", func(ctx context.Context, v inventory.Server, host transport.Host) error {
-		if v.Backup.Dir == "" {
-			return nil
-		}
-		if _, err := host.Stat(ctx, v.Backup.Dir); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		var list []backup.Entry
-		out, err := host.Run(ctx, transport.Command{Argv: []string{v.Paths.Binary, "backup", "--output", "json", "list", v.Backup.Dir}})
-		if err == nil {
-			err = json.Unmarshal(out.Stdout, &list)
-		}
+		list, err := backupsOn(ctx, host, v)
 		mu.Lock()
 		defer mu.Unlock()
 		for _, e := range list {
@@ -119,6 +110,30 @@ func (o *Options) ListBackups(ctx context.Context) ([]backup.Entry, error) {
 	})
 	slices.SortFunc(all, func(a, b backup.Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.File, b.File)) })
 	return all, err
+}
+
+// backupsOn returns the backups in the backup.dir of a server. Without that key they may be in any of its defaults, which other
+// ensembles use too.
+func backupsOn(ctx context.Context, host transport.Host, v inventory.Server) (all []backup.Entry, err error) {
+	dirs, shared := []string{v.Backup.Dir}, v.Choices.BackupDir == inventory.ByDefault
+	if shared {
+		dirs = v.DefaultBackupDirs()
+	}
+	for _, dir := range lists.Filter(dirs, func(dir string) bool { return dir != "" }) {
+		if _, err := host.Stat(ctx, dir); errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		var list []backup.Entry
+		out, err := host.Run(ctx, transport.Command{Argv: []string{v.Paths.Binary, "backup", "--output", "json", "list", dir}})
+		if shared && strings.Contains(string(out.Stderr), fs.ErrPermission.Error()) { // it is another account's
+			continue
+		}
+		if err = cmp.Or(err, json.Unmarshal(out.Stdout, &list)); err != nil {
+			return all, err
+		}
+		all = append(all, lists.Filter(list, func(e backup.Entry) bool { return !shared || e.Error != "" || e.Ensemble == v.Ensemble })...)
+	}
+	return all, nil
 }
 
 // WriteBackup copies the data of the running ensemble to a new backup in dir.

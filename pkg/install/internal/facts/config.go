@@ -45,6 +45,9 @@ func (es *Ensemble) PlanStages(j spec.Intent, ensembleID string) {
 	if es.PlanLevels(); j.SetsAside {
 		es.ReadMembership() // without the lists that were given up
 	}
+	if j.Has(spec.BackupStep) && !j.Leaves() {
+		es.FitJobs(j.Mode)
+	}
 	if es.Auth = nil; j.Has(spec.AuthStep) {
 		es.Auth = es.planAuth(j.Mode, ensembleID)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
 	"github.com/zkctl/zkctl/pkg/install/transport"
+	"github.com/zkctl/zkctl/templates"
 )
 
 // FilesOf returns the files and directories that a plan reads for a server.
@@ -34,7 +35,7 @@ func FilesOf(v inventory.Server) []string {
 	for _, name := range []string{"version-2/zkctl.format", "version-2/zkctl.origin", "version-2/currentEpoch"} {
 		files = append(files, path.Join(v.Paths.DataDir, name))
 	}
-	return slices.Concat(files, scheduleFiles(v.Service.Name), PurgeFiles(v), BackupFiles(v))
+	return slices.Concat(files, scheduleFiles(v.Service.Name), PurgeFiles(v), BackupFiles(v), []string{BackupDropIn(v), path.Dir(BackupDropIn(v))})
 }
 
 // RecordFile returns the file that says with which files a server was started.
@@ -85,6 +86,19 @@ func PurgeName(v inventory.Server) string { return v.Service.Name + "-purge" }
 // BackupName returns the name of the backup's unit, timer and cron file.
 func BackupName(v inventory.Server) string { return v.Service.Name + "-backup" }
 
+// MissedBackupUnit returns the unit that makes up for a missed backup.
+func MissedBackupUnit(v inventory.Server) string { return BackupName(v) + "-missed.service" }
+
+// BackupDropIn returns the file that lets the unit of a server delete backups.
+func BackupDropIn(v inventory.Server) string {
+	return driver.UnitFile(v.Service.Name + ".service.d/" + backupjob.DropInName)
+}
+
+// PurgeNoteFile returns the path of [templates.PurgeNoteName].
+func PurgeNoteFile(v inventory.Server) string {
+	return path.Join(v.Paths.ConfDir, templates.PurgeNoteName)
+}
+
 // BackupJobFile returns the file with the settings of the scheduled backup.
 func BackupJobFile(v inventory.Server) string { return path.Join(v.Paths.ConfDir, backupjob.FileName) }
 
@@ -101,12 +115,14 @@ func scheduleFiles(name string) []string {
 	return []string{driver.UnitFile(name + ".service"), driver.UnitFile(name + ".timer"), driver.CronFile(name)}
 }
 
-// PurgeFiles returns the files that may start the purge of a server.
-func PurgeFiles(v inventory.Server) []string { return scheduleFiles(PurgeName(v)) }
+// PurgeFiles returns the files that may start or describe the purge of a server.
+func PurgeFiles(v inventory.Server) []string {
+	return append(scheduleFiles(PurgeName(v)), PurgeNoteFile(v))
+}
 
 // BackupFiles returns the files that may start or describe the backup of a server.
 func BackupFiles(v inventory.Server) []string {
-	return append(scheduleFiles(BackupName(v)), BackupJobFile(v), BackupCopyFile(v))
+	return append(scheduleFiles(BackupName(v)), driver.UnitFile(MissedBackupUnit(v)), BackupJobFile(v), BackupCopyFile(v))
 }
 
 // PurgeWords returns the words that identify the line of the purge in a user's crontab.

@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/hostrun"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
+	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/trial"
@@ -89,8 +90,8 @@ type purgeOptions struct {
 	env             cmdutil.Environment
 	config          string
 	dataDir, logDir string         // "": as in zoo.cfg
-	keep            int            // 0: as in zoo.cfg or the inventory
-	keepFor         *time.Duration // nil: as in the inventory or the environment
+	keep            int            // 0: as in the inventory, the schedule or zoo.cfg
+	keepFor         *time.Duration // nil: as in the inventory, the environment or the schedule
 	dryRun          bool
 	inventories     cli.StringSlice
 	acceptNew       bool
@@ -165,12 +166,15 @@ func (o *purgeOptions) setKeepFor(_ *cli.Context, d time.Duration) error {
 	return nil
 }
 
-// history returns how much history a purge on this machine keeps.
-func (o *purgeOptions) history() (time.Duration, error) {
+// history returns how much history a purge on this machine keeps. scheduled is that of the host's own purge.
+func (o *purgeOptions) history(scheduled time.Duration) (time.Duration, error) {
 	if o.keepFor != nil {
 		return *o.keepFor, nil
 	}
-	text := cmp.Or(o.env.Getenv(templates.KeepForVariable), "0")
+	text := o.env.Getenv(templates.KeepForVariable)
+	if text == "" {
+		return scheduled, nil
+	}
 	d, err := humanize.ParseDuration(text)
 	if err != nil || d < 0 {
 		return 0, cmdutil.Usagef("$%s is %q; want a time such as 48h or 7d", templates.KeepForVariable, text)
@@ -198,9 +202,10 @@ func (o *purgeOptions) here(ctx context.Context) error {
 	if err != nil && (o.keep == 0 || !purgeable(cfg, err)) {
 		return &problem.Problem{Op: "purge", Err: err, Do: "fix " + path + "; nothing was removed"}
 	}
-	job := purge.Job{DataDir: cmp.Or(o.dataDir, cfg.DataDir), LogDir: cmp.Or(o.logDir, cfg.DataLogDir), Keep: cmp.Or(o.keep, max(cfg.PurgeRetainCount, purge.MinKeep)), Check: storage.VerifySnapshot, NoWait: true}
-	job.Replaced = &o.limits
-	if job.KeepFor, err = o.history(); err != nil {
+	job := purge.Job{DataDir: cmp.Or(o.dataDir, cfg.DataDir), LogDir: cmp.Or(o.logDir, cfg.DataLogDir), Check: storage.VerifySnapshot, NoWait: true}
+	scheduled := datadir.NewPurgeSchedule(path).OfData(ctx, job.DataDir)
+	job.Keep, job.Replaced = cmp.Or(o.keep, max(scheduled.Keep, cfg.PurgeRetainCount, purge.MinKeep)), &o.limits
+	if job.KeepFor, err = o.history(scheduled.KeepFor); err != nil {
 		return err
 	}
 	if trial.Asked(o.env.Getenv(trial.Variable)) {
@@ -208,7 +213,7 @@ func (o *purgeOptions) here(ctx context.Context) error {
 	}
 	report := PurgeReport{Config: path, DataDir: job.DataDir, LogDir: cmp.Or(job.LogDir, job.DataDir), Keep: job.Keep, DryRun: o.dryRun}
 	report.KeepFor = inventory.Age(job.KeepFor).String()
-	failed := report.run(ctx, job)
+	failed := report.runBesideBackup(ctx, job)
 	if what := report.change(); what != "" {
 		hostrun.RecordHere(ctx, o.env, path, what, failed)
 	}
@@ -243,6 +248,16 @@ func purgeable(cfg *config.Config, err error) bool {
 	return errors.As(err, &faults) && cfg != nil && cfg.DataDir != "" && !slices.ContainsFunc(faults, func(f config.Fault) bool {
 		return f.Key == "" || f.Key == "dataDir" || f.Key == "dataLogDir"
 	})
+}
+
+// runBesideBackup is run, but it waits if the scheduled backup has the lock. Both jobs start at midnight by default.
+func (r *PurgeReport) runBesideBackup(ctx context.Context, job purge.Job) error {
+	err := r.run(ctx, job)
+	if b := backupjob.ReadState(filepath.Join(filepath.Dir(r.Config), backupjob.FileName)); errors.Is(err, purge.ErrLocked) && b != nil && b.Busy {
+		job.NoWait = false
+		return r.run(ctx, job)
+	}
+	return err
 }
 
 // run purges, or with DryRun only plans, and fills in the report.

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/health"
@@ -109,10 +110,9 @@ func (o *purgeOptions) runOnHost(ctx context.Context, host transport.Host, s inv
 		args = append(args, "--dry-run")
 	}
 	if o.keepFor != nil {
-		s.Purge.KeepFor = inventory.Age(*o.keepFor)
-	}
-	if s.Purge.KeepFor > 0 {
-		args = append(args, "--keep-for", s.Purge.KeepFor.String())
+		args = append(args, "--keep-for", o.keepFor.String())
+	} else if keepFor := s.WithoutDefaults().Purge.KeepFor; keepFor > 0 || s.Choices.KeepFor == inventory.TurnedOff { // else the host knows
+		args = append(args, "--keep-for", time.Duration(keepFor).String())
 	}
 	if s.IsApache() {
 		exe, _ := os.Executable() // it is needed only for a host without zkctl, which reports the error
@@ -138,7 +138,7 @@ func remoteProblem(s inventory.Server, err error) error {
 		return &problem.Problem{Op: "purge", On: s.Name, Err: err}
 	}
 	if exit.Code == 2 && strings.Contains(said, "keep-for") {
-		do = "the zkctl on this host is too old for purge.keepFor: run zkctl upgrade, or purge with --keep-for 0"
+		do = "the zkctl on this host is too old for purge.keepFor: run zkctl upgrade"
 	}
 	return &problem.Problem{Op: "purge", On: s.Name, Err: errors.New(said), Do: do}
 }

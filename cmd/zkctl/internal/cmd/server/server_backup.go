@@ -24,11 +24,8 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
+	"github.com/zkctl/zkctl/templates"
 )
-
-// backupPatience is how long a scheduled backup waits for the server. A timer that makes up for a missed run starts while
-// the server still loads its data.
-const backupPatience = 10 * time.Minute
 
 // serverBackup returns the command that the timer or cron runs for the section backup of an inventory.
 func serverBackup(env cmdutil.Environment) *cli.Command {
@@ -61,7 +58,10 @@ func serverBackup(env cmdutil.Environment) *cli.Command {
 			if trial.Asked(env.Getenv(trial.Variable)) {
 				return r.try()
 			}
-			return r.run(c.Context, scheduled)
+			if scheduled {
+				return r.runScheduled(c.Context, env.Getenv(templates.MissedVariable) != "")
+			}
+			return r.run(c.Context)
 		},
 	}
 }
@@ -83,7 +83,7 @@ func newBackupRun(env cmdutil.Environment, file string) (*backupRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &backupRun{env: env, file: file, status: askOwnServer, memory: freeMemory, disk: freeDisk}
+	r := &backupRun{env: env, file: file, status: askOwnServer, memory: freeMemory, disk: freeDisk, waits: usualWaits()}
 	return r, r.readJob()
 }
 
@@ -92,7 +92,7 @@ func (r *backupRun) readJob() error {
 	f, err := os.OpenFile(r.file, os.O_RDONLY|syscall.O_NOFOLLOW, 0) // the server's account may own the directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return &problem.Problem{Op: "backup", Err: fmt.Errorf("no backup is scheduled here: %s does not exist", r.file),
-			Do: "add a section backup to the inventory and run zkctl install, or name another file with --job; zkctl backup needs no schedule"}
+			Do: "run zkctl install, with backup.enabled: true in the inventory, or name another file with --job; zkctl backup needs no schedule"}
 	}
 	if err != nil {
 		return err
@@ -144,24 +144,19 @@ func (r *backupRun) becomeOwner() error {
 }
 
 // run makes a backup, and records how that went.
-func (r *backupRun) run(ctx context.Context, scheduled bool) error {
-	delay, patience := r.turn(), time.Duration(0)
-	if scheduled {
-		if err := pause(ctx, delay); err != nil {
-			return err
-		}
-		if err := r.readJob(); err != nil { // it may have been changed or removed meanwhile
-			return err
-		}
-		patience = backupPatience
-	}
+func (r *backupRun) run(ctx context.Context) error {
 	unlock, err := r.lock()
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	return r.runLocked(ctx, 0)
+}
+
+// runLocked is run for a caller that has the lock. patience is how long it waits for the server.
+func (r *backupRun) runLocked(ctx context.Context, patience time.Duration) (err error) {
 	r.record = r.job.ReadRecord()
-	r.record.Cron, r.record.Delay, r.record.Tried, r.record.Busy = r.job.Cron, backupjob.Duration(delay), time.Now().UTC(), true
+	r.record.Cron, r.record.Delay, r.record.Tried, r.record.Busy = r.job.Cron, backupjob.Duration(r.turn()), time.Now().UTC(), true
 	if r.record.First.IsZero() {
 		r.record.First = r.record.Tried
 	}
@@ -189,6 +184,8 @@ func (r *backupRun) turn() (delay time.Duration) {
 	return delay
 }
 
+var errBackupRuns = errors.New("another backup of this server is running")
+
 // lock keeps a second backup of the server from starting. The kernel releases it with the process.
 func (r *backupRun) lock() (unlock func(), err error) {
 	f, err := os.OpenFile(backupjob.LockOf(r.job.Record), os.O_RDWR|os.O_CREATE, 0o600)
@@ -201,7 +198,7 @@ func (r *backupRun) lock() (unlock func(), err error) {
 	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, syscall.EWOULDBLOCK) {
-			return nil, &problem.Problem{Op: "backup", Err: errors.New("another backup of this server is running"), Do: "wait until it has ended"}
+			return nil, &problem.Problem{Op: "backup", Err: errBackupRuns, Do: "wait until it has ended"}
 		}
 		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/humanize"
-	"github.com/zkctl/zkctl/internal/memlimit"
 	"github.com/zkctl/zkctl/internal/secret"
 	"github.com/zkctl/zkctl/internal/trial"
 	"github.com/zkctl/zkctl/pkg/backup"
@@ -29,12 +27,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/pkg/server/storage"
-)
-
-// What a backup leaves for the server. dir may be on the disk of its data, where a new log takes 64 MiB.
-const (
-	backupSpareDisk   = 128 << 20
-	backupSpareMemory = 64 << 20
 )
 
 // A backupRun is one run of the scheduled backup.
@@ -49,6 +41,7 @@ type backupRun struct {
 	status func(context.Context, *config.Config) fourletter.Status
 	memory func(fourletter.Status) int64 // free bytes, or 0 if unknown
 	disk   func(dir string) (int64, error)
+	waits  backupWaits
 }
 
 // say prints a line with the time, which the log of cron would lack.
@@ -175,11 +168,16 @@ func (r *backupRun) awaitServer(ctx context.Context, cfg *config.Config, patienc
 		if err == nil || !time.Now().Before(end) {
 			return err
 		}
-		if pause(ctx, 2*time.Second) != nil {
+		if pause(ctx, r.waits.poll) != nil {
 			return err
 		}
 	}
 }
+
+// A notServingError says why a server does not serve.
+type notServingError string
+
+func (e notServingError) Error() string { return string(e) }
 
 // notCurrent returns an error if the data of a server may be outdated.
 func notCurrent(st fourletter.Status) error {
@@ -187,7 +185,7 @@ func notCurrent(st fourletter.Status) error {
 		return nil
 	}
 	why := cmp.Or(st.Err, errors.New("it is read-only, without a quorum"))
-	return &problem.Problem{Op: "the server does not serve", Err: errors.New(why.Error()), Do: "zkctl doctor shows the reason; the other hosts make backups of their own"}
+	return &problem.Problem{Op: "the server does not serve", Err: notServingError(why.Error()), Do: "zkctl doctor shows the reason; the other hosts make backups of their own"}
 }
 
 func askOwnServer(ctx context.Context, cfg *config.Config) fourletter.Status {
@@ -214,7 +212,7 @@ func (r *backupRun) snapshot(ctx context.Context, cfg *config.Config, work strin
 	if err != nil {
 		return nil, err
 	}
-	if err := r.checkRoom(st, files); err != nil {
+	if err := r.makeRoom(st, files); err != nil {
 		return nil, err
 	}
 	release, err := datadir.HoldFiles(ctx, cfg.DataDir, &files, r.job.Record)
@@ -223,49 +221,6 @@ func (r *backupRun) snapshot(ctx context.Context, cfg *config.Config, work strin
 	}
 	defer release()
 	return inspect.Create(ctx, inspect.CreateOptions{Files: files, Zxid: new(inspect.Zxid(st.Zxid)), Dir: work, Live: true})
-}
-
-// checkRoom refuses a backup that would take the memory or the disk space that the server needs.
-func (r *backupRun) checkRoom(st fourletter.Status, files inspect.Files) error {
-	const perZnode = 100 // bytes in a snapshot, beside path and data
-	size := max(st.DataSize, 0) + st.NodeCount*perZnode
-	if n := len(files.Snapshots); n > 0 && st.DataSize == fourletter.Unknown {
-		if info, err := os.Stat(files.Snapshots[n-1]); err == nil {
-			size = max(size, info.Size())
-		}
-	}
-	if free, need := r.memory(st), 2*size+backupSpareMemory; free > 0 && free < need {
-		return &problem.Problem{Op: "too little memory", Err: fmt.Errorf("%s are free, and a backup may need %s", humanize.Size(free), humanize.Size(need)),
-			Do: "give the host more memory: a backup loads a second copy of the znodes"}
-	}
-	free, err := r.disk(r.job.Dir)
-	if need := 2*size + backupSpareDisk; err == nil && free < need { // the snapshot and its archive
-		return &problem.Problem{Op: "too little disk space", Err: fmt.Errorf("%s has %s free, and a backup may need %s", r.job.Dir, humanize.Size(free), humanize.Size(need)),
-			Do: "delete old backups there and lower backup.keep, or use a larger disk"}
-	}
-	return err
-}
-
-// freeMemory returns the memory that a backup can take. In a container, the server is under the same limit.
-func freeMemory(st fourletter.Status) int64 {
-	root := os.DirFS("/")
-	free := memlimit.Machine(root)
-	if limit, _ := memlimit.Cgroup(root); limit > 0 {
-		held, _ := st.Mntr.Int("memory_held_bytes")
-		free = max(min(cmp.Or(free, limit), limit-held), 1)
-	}
-	return free
-}
-
-func freeDisk(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, err
-	}
-	if st.Blocks == 0 { // a file system that does not tell
-		return math.MaxInt64, nil
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
 }
 
 // copy runs the command of backup.copy. Its output may have secrets, so it goes only to the log, and masked.

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/cmdutil"
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/backup"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -67,7 +69,7 @@ func TestBackupInSharedDir(t *testing.T) {
 	stay := []string{earlierBackup(t, dir, 1, 2), earlierBackup(t, dir, 5, 9), earlierBackup(t, dir, 0, 9)}
 	r, log := testBackup(t, 1, dir, `cp "$ZKCTL_BACKUP_FILE" `+elsewhere)
 	r.job.KeepFor = backupjob.Duration(5 * 24 * time.Hour)
-	if err := r.run(t.Context(), false); err != nil {
+	if err := r.run(t.Context()); err != nil {
 		t.Fatal(err, log)
 	}
 	if isThere(oldest) || !isThere(young) {
@@ -115,12 +117,85 @@ func TestBackupRefuses(t *testing.T) {
 			r, log := testBackup(t, 1, dir, "echo copied")
 			r.job.Keep = 1
 			change(r)
-			err := r.run(t.Context(), false)
+			err := r.run(t.Context())
 			state := backupjob.ReadState(r.file)
 			if left, _ := os.ReadDir(dir); err == nil || !strings.Contains(state.Error, want) || !state.Good.IsZero() || len(left) != 1 || strings.Contains(log.String(), "copied") {
 				t.Errorf("%v\n%+v\n%v\n%s", err, state, left, log)
 			}
 		})
+	}
+}
+
+// A full disk costs the oldest backups of the job, but never the newest one, and none if that would not help.
+func TestBackupMakesRoom(t *testing.T) {
+	for lacks, left := range map[int64]int{0: 3, 1: 2, 2: 1, 3: 3} { // the space of so many backups
+		dir := t.TempDir()
+		own := []string{earlierBackup(t, dir, 1, 3), earlierBackup(t, dir, 1, 2), earlierBackup(t, dir, 1, 1)}
+		others := []string{earlierBackup(t, dir, 0, 9), earlierBackup(t, dir, 5, 9)}
+		info, err := os.Stat(own[0])
+		testutil.Must(t, err)
+		r, log := testBackup(t, 1, dir, "")
+		r.job.Keep = 9
+		r.disk = func(string) (int64, error) { return 4000 + apacheSpareDisk - max(lacks*info.Size()-100, 0), nil }
+		if err := r.run(t.Context()); (err != nil) != (lacks == 3) {
+			t.Errorf("without the space of %d: %v", lacks, err)
+		}
+		if got := lists.Filter(append(own, others...), isThere); !slices.Equal(got, append(own[3-left:], others...)) {
+			t.Errorf("without the space of %d, these are left: %q\n%s", lacks, got, log)
+		}
+	}
+}
+
+// At boot, a backup is made if one was missed or killed, however late the server serves. The next boot makes none.
+func TestMissedBackupIsMadeUp(t *testing.T) {
+	now, old := time.Now(), time.Now().Add(-25*time.Hour)
+	for name, tt := range map[string]struct {
+		written time.Time
+		record  backupjob.Record
+		made    int
+	}{
+		"new job":          {written: now},
+		"on time":          {old, backupjob.Record{First: old, Good: now}, 0},
+		"host was off":     {old, backupjob.Record{First: old, Good: old}, 1},
+		"first one missed": {written: old, made: 1},
+		"ended by a stop":  {old, backupjob.Record{First: old, Good: old, Tried: now, Error: "terminated"}, 1},
+		"killed in a copy": {old, backupjob.Record{First: old, Good: now, Busy: true}, 1},
+	} {
+		dir := t.TempDir()
+		r, log := testBackup(t, 1, dir, "")
+		tt.record.Cron = r.job.Cron
+		testutil.Must(t, errors.Join(os.Chtimes(r.file, tt.written, tt.written), r.job.WriteRecord(tt.record), r.readJob()))
+		serving, asked := r.status, 0
+		r.waits = backupWaits{limit: time.Minute, poll: time.Millisecond}
+		r.status = func(ctx context.Context, cfg *config.Config) fourletter.Status {
+			if asked++; asked < 4 {
+				return fourletter.Status{State: fourletter.NotServing, Err: errors.New("no leader")}
+			}
+			return serving(ctx, cfg)
+		}
+		for range 2 {
+			testutil.Must(t, r.runScheduled(t.Context(), true))
+		}
+		if state := backupjob.ReadState(r.file); strings.Count(log.String(), "verified") != tt.made || state.Error != "" {
+			t.Errorf("%s: %+v\n%s", name, state, log)
+		}
+	}
+}
+
+// The timer and the job at boot may start together.
+func TestBackupsAtBootAgree(t *testing.T) {
+	first, log := testBackup(t, 1, t.TempDir(), "")
+	first.waits.poll = time.Millisecond
+	testutil.Must(t, first.job.WriteRecord(backupjob.Record{Busy: true}))
+	second, serving, ended := *first, first.status, make(chan error)
+	first.status = func(ctx context.Context, cfg *config.Config) fourletter.Status {
+		first.status = serving
+		go func() { ended <- second.runScheduled(ctx, true) }()
+		return serving(ctx, cfg)
+	}
+	testutil.Must(t, errors.Join(first.runScheduled(t.Context(), false), <-ended))
+	if strings.Count(log.String(), "verified") != 1 {
+		t.Error(log)
 	}
 }
 
@@ -133,7 +208,7 @@ func TestBackupCopyFails(t *testing.T) {
 		if strings.HasPrefix(command, "sleep") {
 			r.job.CopyTimeout = backupjob.Duration(50 * time.Millisecond)
 		}
-		err := r.run(t.Context(), false)
+		err := r.run(t.Context())
 		state := backupjob.ReadState(r.file)
 		if err == nil || !strings.Contains(state.Error, want) || !isThere(state.File) || strings.Contains(state.Error, "refused") {
 			t.Errorf("%q: %v\n%+v", command, err, state)
@@ -142,7 +217,7 @@ func TestBackupCopyFails(t *testing.T) {
 			t.Errorf("%q printed %s", command, out)
 		}
 		r.job.CopyTimeout = 0
-		if err := r.run(t.Context(), false); err != nil || backupjob.ReadState(r.file).Error != "" {
+		if err := r.run(t.Context()); err != nil || backupjob.ReadState(r.file).Error != "" {
 			t.Errorf("the failure stays: %v", err)
 		}
 	}
@@ -156,7 +231,7 @@ func TestBackupsTakeTurns(t *testing.T) {
 	unlock, err := r.lock()
 	testutil.Must(t, err)
 	defer unlock()
-	if err := r.run(t.Context(), false); err == nil || !strings.Contains(err.Error(), "another backup") {
+	if err := r.run(t.Context()); err == nil || !strings.Contains(err.Error(), "another backup") {
 		t.Errorf("a second run: %v", err)
 	}
 }

@@ -23,6 +23,8 @@ type Job struct {
 	What   string           // such as "the purge"
 	Server inventory.Server // with the account of the job
 
+	Optional bool // nobody has asked for the job, so a failed trial is only a warning
+
 	Unit string // without .service; "" if a hook starts the job
 
 	Hook    Hook
@@ -30,8 +32,9 @@ type Job struct {
 	Log     string // to which Command writes; may be ""
 }
 
-// CronCommand returns the command that cron hands to the shell for a line of a user's crontab.
-func CronCommand(line string) string {
+// CronCommand returns the command that cron hands to the shell for the first line of a user's crontab.
+func CronCommand(lines string) string {
+	line, _, _ := strings.Cut(lines, "\n")
 	fields := 6
 	if strings.HasPrefix(line, "@") {
 		fields = 2
@@ -87,6 +90,16 @@ var ErrRunning = errors.New("it is running")
 
 // Try starts a job as its unit or its hook does, but as a trial: see package trial. It may return a warning instead of an error.
 func (h Host) Try(ctx context.Context, j Job) (warning string, err error) {
+	warning, err = h.try(ctx, j)
+	if p, ok := errors.AsType[*problem.Problem](err); ok && j.Optional && ctx.Err() == nil {
+		return fmt.Sprintf("%s will fail: %v; %s", j.What, p.Err, strings.TrimSuffix(p.Do, triesAgain)), nil
+	}
+	return warning, err
+}
+
+const triesAgain = ". Then zkctl install tries it again"
+
+func (h Host) try(ctx context.Context, j Job) (warning string, err error) {
 	limited, cancel := context.WithTimeout(ctx, trialLimit)
 	defer cancel()
 	var cron CronFault
@@ -98,7 +111,7 @@ func (h Host) Try(ctx context.Context, j Job) (warning string, err error) {
 	}
 	if cron.Why != "" && !cron.Stopped {
 		return "", &problem.Problem{Op: "try " + j.What + " of", On: j.Server.Name, Err: errors.New(cron.Why),
-			Do: strings.TrimSuffix(cron.Remedy+": "+cron.Command, ": ") + ". Then zkctl install tries it again"}
+			Do: strings.TrimSuffix(cron.Remedy+": "+cron.Command, ": ") + triesAgain}
 	}
 	_, err = h.Conn.Run(limited, transport.Command{Argv: h.trialCommand(j), Dir: "/"})
 	exit, exited := errors.AsType[*transport.ExitError](err)
@@ -125,7 +138,7 @@ func (h Host) Try(ctx context.Context, j Job) (warning string, err error) {
 	if j.Unit != "" {
 		do = sandboxAdvice(said, j.Unit+".service") + "see journalctl -u " + shellquote.Word(j.Unit+".service") + " on that host"
 	}
-	return "", &problem.Problem{Op: "try " + j.What + " of", On: j.Server.Name, Err: err, Do: hostAdvice(said) + do + ". Then zkctl install tries it again"}
+	return "", &problem.Problem{Op: "try " + j.What + " of", On: j.Server.Name, Err: err, Do: hostAdvice(said) + do + triesAgain}
 }
 
 // trialCommand returns the command that tries a job.

@@ -37,6 +37,8 @@ const (
 	// versionKey does not tell from which revision a file was made, because any file may get the same pin.
 	versionKey = "version"
 	copyKey    = "backup.copy" // a secret
+	// noBackupKey is only set if it turns the default off.
+	noBackupKey = "backup.enabled"
 )
 
 // setting names one value of one host.
@@ -63,8 +65,10 @@ func settingsOf(r, next Revision) (settings, error) {
 	return out, err
 }
 
-// valuesOf returns the settings of a server. TestNoKeyIsForgotten fails for a field that it lacks.
+// valuesOf returns the settings of a server. TestNoKeyIsForgotten fails for a field that it lacks. The defaults of the
+// jobs are left out, so that a file has the same settings in all releases.
 func valuesOf(v inventory.Server) map[string]string {
+	v = v.WithoutDefaults()
 	ifSet := func(on bool) string { return map[bool]string{true: "true"}[on] }
 	values := map[string]string{
 		memberKey: "true", addressKey: strings.ToLower(v.Address), "clientAddress": v.ClientAddress, "role": string(v.Role),
@@ -91,8 +95,13 @@ func valuesOf(v inventory.Server) map[string]string {
 			values["config."+strings.TrimPrefix(c.Key, "zookeeper.")] = c.Value
 		}
 	}
+	if v.Choices.KeepFor == inventory.TurnedOff {
+		values["purge.keepFor"] = inventory.NoAge.String()
+	}
 	if v.Backup.IsEnabled() {
 		maps.Copy(values, backupValues(v.Backup))
+	} else if v.Choices.Backup == inventory.TurnedOff {
+		values[noBackupKey] = "false"
 	}
 	maps.Copy(values, authValues(v.Auth))
 	return values
@@ -101,7 +110,7 @@ func valuesOf(v inventory.Server) map[string]string {
 // backupValues returns the settings of the section backup.
 func backupValues(b inventory.Backup) map[string]string {
 	return map[string]string{
-		"backup.dir": b.Dir, "backup.schedule": string(b.Schedule), "backup.stagger": time.Duration(b.Stagger).String(),
+		noBackupKey: "", "backup.dir": b.Dir, "backup.schedule": string(b.Schedule), "backup.stagger": time.Duration(b.Stagger).String(),
 		"backup.keep": strconv.Itoa(b.Keep), "backup.keepFor": b.KeepFor.String(), copyKey: b.Copy, "backup.copyTimeout": time.Duration(b.CopyTimeout).String(),
 	}
 }

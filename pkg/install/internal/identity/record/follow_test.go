@@ -11,16 +11,16 @@ import (
 func TestWithMembers(t *testing.T) {
 	own, err := inventory.Parse(inventory.Options{}, inventory.Source{Name: "old.yaml", Dir: "/desk", Text: []byte(`
 ssh: {user: me, identityFiles: key}
-purge: {keep: 9, keepFor: 1d}
+purge: {keep: 9, keepFor: 3d}
 hosts: [{name: a, address: a1, ssh: {address: a1-mgmt, user: root}}, {name: b, address: b1, purge: {keep: 12}}]`)})
 	testutil.Must(t, err)
 	for _, tc := range []struct{ name, revision, want string }{
-		{"removed", "hosts: [{name: a, address: a1, ssh: {address: other}}]", "a root@a1-mgmt [/desk/key] 0 9 24h;"},
-		{"replaced", "hosts: [{name: a, address: a2}]", "a root@a2 [/desk/key] 0 9 24h;"},
-		{"renamed", "hosts: [{name: d, address: b1}]", "d me@b1 [/desk/key] 0 12 24h;"},
+		{"removed", "hosts: [{name: a, address: a1, ssh: {address: other}}]", "a root@a1-mgmt [/desk/key] 0 9 3d;"},
+		{"replaced", "hosts: [{name: a, address: a2}]", "a root@a2 [/desk/key] 0 9 3d;"},
+		{"renamed", "hosts: [{name: d, address: b1}]", "d me@b1 [/desk/key] 0 12 3d;"},
 		{"keeps more", "purge: {keep: 20, keepFor: 7d}\nhosts: [{name: b, address: b1}]", "b me@b1 [/desk/key] 0 20 7d;"},
 		{"added", "hosts: [{name: b, address: b1}, {name: c, address: c1, ssh: {identityFiles: /theirs, bastions: [gate]}}]",
-			"b me@b1 [/desk/key] 0 12 24h;c me@c1 [/desk/key] 0 12 24h;"},
+			"b me@b1 [/desk/key] 0 12 3d;c me@c1 [/desk/key] 0 12 3d;"},
 		{"local", "hosts: [{name: c, address: 127.0.0.1, connection: local}]", "c is on the machine of another operator"},
 	} {
 		var servers []inventory.Server

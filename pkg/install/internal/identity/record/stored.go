@@ -13,7 +13,7 @@ import (
 const newerMark = "#newer: "
 
 var (
-	newerLine  = regexp.MustCompile(`(?m)^( +)(control: |open: |(?:zookeeper\.)?autopurge\.purgeInterval: "?[^\n]*[A-Za-z])|^(version: )`)
+	newerLine  = regexp.MustCompile(`(?m)^( +)(control: |open: |keepFor: 0$|(?:zookeeper\.)?autopurge\.purgeInterval: "?[^\n]*[A-Za-z])|^(version: )`)
 	markedLine = regexp.MustCompile(`(?m)^( *)` + newerMark)
 )
 

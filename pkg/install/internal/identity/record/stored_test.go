@@ -78,6 +78,7 @@ func TestNoKeyIsForgotten(t *testing.T) {
 	_, servers := load(t, "backup: {dir: /backup}\nauth: {users: [{name: a, password: {env: A}}]}\n"+three, nil)
 	base := servers[0]
 	base.Apache = inventory.Apache{Config: "/etc/zoo.cfg"}
+	base.Choices, notCompared = inventory.Choices{}, append(notCompared, "Choices") // see TestDefaultsAreNoSettings
 	v := base
 	leaves("", reflect.ValueOf(&v).Elem(), func(name string, field reflect.Value) {
 		if slices.ContainsFunc(notCompared, func(other string) bool { return strings.HasPrefix(name+".", other+".") }) {

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
@@ -28,9 +30,13 @@ func Backup(p *ops.Planner, v inventory.Server) {
 		return
 	}
 	if removeFormerBackups(p, v); !v.Backup.IsEnabled() {
+		if why := v.Choices.NoBackup; why != "" {
+			p.Note(v.Name, "warning: no backup is scheduled, because "+why+", or set backup.enabled: false")
+		}
 		RemoveBackup(p, v)
 		return
 	}
+	noteDefault(p, v)
 	v = spec.ForBackup(v)
 	b := v.Backup
 	calendar, cron := times(p, b.Schedule)
@@ -43,11 +49,93 @@ func Backup(p *ops.Planner, v inventory.Server) {
 	moveBackupRecord(p, v)
 	backupJob(p, v, job)
 	log := path.Join(v.Paths.LogDir, backupjob.LogName)
-	schedule(p, driver.Job{What: "the backup", Server: v, Log: log}, spec.BackupName(v), spec.BackupWords(v), templates.Backup{
+	files := templates.Backup{
 		Name: spec.BackupName(v), Description: "Backup of ZooKeeper server " + v.Name + " (zkctl)", Binary: v.Paths.Binary, JobFile: spec.BackupJobFile(v),
 		User: v.Service.User, Group: v.Service.Group, OnCalendar: calendar, Cron: cron, Timeout: backupLimit + time.Duration(b.CopyTimeout),
 		LogFile: log, Dir: b.Dir, DataDir: v.Paths.DataDir, DataLogDir: v.Paths.DataLogDir, Systemd: p.Machine.SystemdVersion(), Links: driver.Links(p.Machine.Output),
-	})
+	}
+	if files.MakesUp = !p.State.PinsOlderRelease(); files.MakesUp && p.Machine.Systemd(v) {
+		missedUnit(p, v, files)
+		dropIn(p, v, files)
+	} else {
+		removeExtraUnits(p, v)
+	}
+	schedule(p, driver.Job{What: "the backup", Server: v, Log: log, Optional: v.Choices.Backup == inventory.ByDefault}, spec.BackupName(v), spec.BackupWords(v), files)
+}
+
+// missedUnit plans the unit that makes up for a missed backup at boot. For cron, that is a line beside the one of the schedule.
+func missedUnit(p *ops.Planner, v inventory.Server, files templates.Backup) {
+	name := spec.MissedBackupUnit(v)
+	p.Reload = p.Render(v.Name, driver.UnitFile(name), files.MissedService) || p.Reload
+	if strings.TrimSpace(p.Machine.Output("systemctl", "is-enabled", name)) != "enabled" {
+		p.Add(v.Name, "systemctl enable "+name, action.Run("systemctl", "enable", name)).Found = name + " is not enabled"
+	}
+}
+
+// dropIn lets a server give up old backups that are on the disk of its data. It counts from the server's next start, and causes none.
+func dropIn(p *ops.Planner, v inventory.Server, files templates.Backup) {
+	if p.State.AwaitsInstall(p.Machine, v, p.Mode, func(v inventory.Server) []string { return []string{spec.BackupDropIn(v)} }) {
+		return // the backups are made without it
+	}
+	file, text := spec.BackupDropIn(v), files.ServerDropIn()
+	disk := p.Machine.PlaceOf(v.Backup.Dir).Mount
+	if text == nil || v.IsApache() || !slices.ContainsFunc(datadir.Of(v), func(dir string) bool { return p.Machine.PlaceOf(dir).Mount == disk }) {
+		removeDropIn(p, v)
+		return
+	}
+	if !p.Machine.AnyExists(path.Dir(file)) {
+		p.Directory(v, path.Dir(file), transport.FileMeta{Mode: 0o755})
+	}
+	p.Reload = p.File(v.Name, file, text, transport.FileMeta{Mode: 0o644}) || p.Reload
+}
+
+// removeExtraUnits plans the removal of what [missedUnit] and [dropIn] write.
+func removeExtraUnits(p *ops.Planner, v inventory.Server) {
+	if p.Machine.Facts.Systemd {
+		serverPlan{p, v}.Remove(p.Machine.On().UnitRemoval(spec.MissedBackupUnit(v)))
+		removeDropIn(p, v)
+	}
+}
+
+func removeDropIn(p *ops.Planner, v inventory.Server) {
+	if file := spec.BackupDropIn(v); p.Machine.AnyExists(file) && p.RemoveManaged(v.Name, file, action.RemoveEmpty(path.Dir(file))) {
+		p.Reload = true
+	}
+}
+
+// noteDefault says so if an installed server gets a backup that its inventory does not name.
+func noteDefault(p *ops.Planner, v inventory.Server) {
+	if v.Choices.Backup == inventory.ByDefault && p.State.Found[v.Name].Conf.File != "" && installedJob(p, v).Dir != v.Backup.Dir {
+		p.Note(v.Name, "by default, it gets a daily backup in "+v.Backup.Dir+"; backup.enabled: false turns that off")
+	}
+}
+
+// installedJob returns the job that a server has on its host, or the zero value.
+func installedJob(p *ops.Planner, v inventory.Server) backupjob.Job {
+	job, err := backupjob.Parse(p.Machine.Read(spec.BackupJobFile(p.Machine.Installed(v))))
+	if err != nil {
+		return backupjob.Job{}
+	}
+	return job
+}
+
+// leaveBackupDir returns what removes the default directory of the backups, if it is empty and no other server may use it.
+func leaveBackupDir(p *ops.Planner, v inventory.Server) action.Action {
+	dir := installedJob(p, v).Dir
+	stays := func(o inventory.Server) bool {
+		return o.Name != v.Name && o.Backup.Dir == dir && (!p.Hosts.Chosen(o) || !v.Backup.IsEnabled())
+	}
+	if !slices.Contains(v.DefaultBackupDirs(), dir) || v.Backup.IsEnabled() && v.Choices.BackupDir != inventory.ByDefault ||
+		slices.ContainsFunc(p.Hosts.ServersOn(p.Machine), stays) || v.Paths.BaseDir == "" && len(p.Gate.Neighbours(p.Machine)) > 0 {
+		return action.All()
+	}
+	if slices.ContainsFunc(p.Machine.List(dir), func(e transport.FileInfo) bool { return strings.HasSuffix(e.Name, ".tar.gz") }) {
+		p.Note(v.Name, "the backups in "+dir+" are kept")
+	}
+	return func(ctx context.Context, m *gather.Machine) error {
+		_ = m.RemoveEmpty(ctx, dir) // it may be read-only, or a link
+		return nil
+	}
 }
 
 func backupRecord(p *ops.Planner, v inventory.Server) string {
@@ -104,13 +192,14 @@ func backupJob(p *ops.Planner, v inventory.Server, job backupjob.Job) {
 func removeBackupSchedule(p *ops.Planner, v inventory.Server) {
 	if p.Machine.AnyExists(spec.BackupFiles(v)...) || !p.Machine.Systemd(v) && p.Machine.On().CronHook() == driver.HookCrontab {
 		unschedule(p, v, spec.BackupName(v), spec.BackupWords(v))
+		removeExtraUnits(p, v)
 	}
 }
 
 // RemoveBackup plans the removal of the scheduled backup of a server. The backups stay.
 func RemoveBackup(p *ops.Planner, v inventory.Server) {
 	removeBackupSchedule(p, v)
-	var after []action.Action
+	after := []action.Action{leaveBackupDir(p, v)}
 	for _, dir := range []string{v.Paths.LogDir, v.Apache.DataDir} {
 		if dir != "" {
 			after = append(after, removeBackupRecord(path.Join(dir, backupjob.RecordName(p.Gate.ID))))

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
@@ -73,8 +74,9 @@ func (s serverPlan) Try(j driver.Job) { s.p.Jobs[s.v.Name] = append(s.p.Jobs[s.v
 
 // Purge plans the schedule of the purge: a systemd timer, or a line for cron.
 func Purge(p *ops.Planner, v inventory.Server) {
-	if !*v.Purge.Enabled {
-		RemovePurge(p, v)
+	noteDefaultHistory(p, v)
+	if purgeNote(p, v); !*v.Purge.Enabled {
+		removePurgeSchedule(p, v)
 		return
 	}
 	dataDir, logDir := relativeData(p, v)
@@ -97,6 +99,43 @@ func Purge(p *ops.Planner, v inventory.Server) {
 		Writable: slices.Compact(append(datadir.Of(v), v.Paths.LogDir)), OnCalendar: calendar, Cron: cron, RandomDelay: time.Duration(v.Purge.RandomDelay),
 		DataDir: dataDir, DataLogDir: logDir, LogFile: log, KeepFor: time.Duration(v.Purge.KeepFor), Systemd: p.Machine.SystemdVersion(), Links: driver.Links(p.Machine.Output),
 	})
+}
+
+// noteDefaultHistory says so if the purge of an installed server begins to keep a history that its inventory does not name.
+func noteDefaultHistory(p *ops.Planner, v inventory.Server) {
+	if v.Choices.KeepFor != inventory.ByDefault || v.Purge.KeepFor == 0 || p.State.Found[v.Name].Conf.File == "" || p.Machine.Renamed[v.Name].Name != "" {
+		return
+	}
+	texts := lists.Map(spec.PurgeFiles(p.Machine.Installed(v)), func(file string) string { return string(p.Machine.Read(file)) })
+	if !p.Machine.Systemd(v) && p.Machine.On().CronHook() == driver.HookCrontab {
+		texts = append(texts, p.Machine.Output("crontab", "-l"))
+	}
+	if templates.KeepForOfPurge(strings.Join(texts, "\n")) != time.Duration(v.Purge.KeepFor) {
+		p.Note(v.Name, "by default, its purge keeps the history of "+v.Purge.KeepFor.String()+" for an undo; purge.keepFor: 0 turns that off")
+	}
+}
+
+// purgeNote plans the file that tells a server what to keep, if it cannot read that in a schedule: there is none, or it is in
+// the crontab of root.
+func purgeNote(p *ops.Planner, v inventory.Server) {
+	for _, was := range p.Machine.InFormerConfDirs(v) {
+		p.RemoveManaged(v.Name, spec.PurgeNoteFile(was))
+	}
+	job := templates.Purge{Binary: v.Paths.Binary, ConfigFile: v.ConfigFile(), KeepFor: time.Duration(v.Purge.KeepFor)}
+	if user, _ := p.Machine.Owner(v); *v.Purge.Enabled && user != "" && !p.Machine.Systemd(v) && p.Machine.On().CronHook() == driver.HookCrontab {
+		job.Keep = v.Purge.Keep
+	}
+	if !v.IsApache() && !p.State.PinsOlderRelease() && (job.Keep > 0 || !*v.Purge.Enabled && job.KeepFor > 0) {
+		p.File(v.Name, spec.PurgeNoteFile(v), job.Note(), transport.FileMeta{Mode: 0o644})
+	} else {
+		removePurgeNote(p, v)
+	}
+}
+
+func removePurgeNote(p *ops.Planner, v inventory.Server) {
+	if p.Machine.AnyExists(spec.PurgeNoteFile(v)) {
+		p.RemoveManaged(v.Name, spec.PurgeNoteFile(v))
+	}
 }
 
 // relativeData is [gather.RelativeData] for a server of either engine.
@@ -245,6 +284,11 @@ func RemoveService(p *ops.Planner, v inventory.Server) {
 
 // RemovePurge plans the removal of the schedule of the purge.
 func RemovePurge(p *ops.Planner, v inventory.Server) {
+	removePurgeSchedule(p, v)
+	removePurgeNote(p, v)
+}
+
+func removePurgeSchedule(p *ops.Planner, v inventory.Server) {
 	unschedule(p, v, spec.PurgeName(v), spec.PurgeWords(v))
 }
 
@@ -261,7 +305,7 @@ func unschedule(p *ops.Planner, v inventory.Server, name string, words []string)
 
 // RemoveNamed plans the removal of all that has the name of a server's service.
 func RemoveNamed(p *ops.Planner, v inventory.Server) {
-	RemovePurge(p, v)
+	removePurgeSchedule(p, v)
 	removeBackupSchedule(p, v)
 	RemoveService(p, v)
 }
