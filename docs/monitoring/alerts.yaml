@@ -241,6 +241,14 @@ groups:
           summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} is near its memory limit"
           description: "zkctl status says which limit it is, and what to do."
 
+      - alert: ZooKeeperDiskTooSmall
+        expr: condition_disk_too_small{job="zookeeper"} > 0
+        labels: {severity: critical}
+        annotations:
+          runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#disk-too-small
+          summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} refuses writes that add to the tree, because its disk is too small"
+          description: "Free space on the disk of dataDir, enlarge it, or delete znodes."
+
       - alert: ZooKeeperDiskStalled
         expr: condition_disk_stalled{job="zookeeper"} > 0
         labels: {severity: critical}

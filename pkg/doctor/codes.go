@@ -198,6 +198,7 @@ func conditionWhy() map[condition.Code]string {
 		condition.CertificateInvalid: "its present connections last, but it cannot make new ones, so the next election may end the service",
 		condition.MemoryLow:          "all servers have the same znodes, so they may reach their limits at the same time",
 		condition.MemoryFull:         "clients cannot create znodes, so they cannot take locks or register themselves",
+		condition.DiskTooSmall:       "clients cannot create znodes, so they cannot take locks or register themselves",
 		condition.DiskStalled:        "it cannot acknowledge writes, so the ensemble tolerates one failure less",
 		condition.LinkUnsteady:       "writes through a server pause while its link to the leader is silent",
 		condition.QuorumPortClosed:   "a server cannot follow a leader whose quorum port it does not reach",

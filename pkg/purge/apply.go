@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 )
 
 // ErrChanged means that a file to keep no longer exists, so nothing was removed.
@@ -93,7 +92,10 @@ func stillKept(p Plan) error {
 func (j Job) remove(ctx context.Context, p Plan) (Result, error) {
 	var r Result
 	var errs []error
-	inUse := openFiles(p.Remove)
+	var inUse map[string]string
+	if !j.evenOpen {
+		inUse = openFiles(p.Remove)
+	}
 	for _, kind := range []Kind{Snapshot, Log} {
 		batch := slices.DeleteFunc(slices.Clone(p.Remove), func(f File) bool { return f.Kind != kind })
 		dir := filepath.Join(j.DataDir, versionDir)
@@ -179,19 +181,4 @@ func syncDir(dir string) error {
 		return fmt.Errorf("purge: sync %s: %w", dir, err)
 	}
 	return nil
-}
-
-// Every runs the job immediately and then at each interval until ctx ends, like Apache's autopurge
-// (DatadirCleanupManager.java). It calls report after every run. An error does not end the
-// schedule.
-func (j Job) Every(ctx context.Context, interval time.Duration, report func(Plan, Result, error)) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for ctx.Err() == nil {
-		report(j.Run(ctx))
-		select {
-		case <-ctx.Done():
-		case <-ticker.C:
-		}
-	}
 }

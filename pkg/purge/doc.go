@@ -1,7 +1,7 @@
 // Package purge removes snapshots and transaction logs that a ZooKeeper server no longer needs,
 // from the directories of a zkctl server or of Apache's.
 //
-// Fill in a [Job] and call [Job.Run], or [Job.Every] to repeat it. [Job.Plan] only lists the files, and
+// Fill in a [Job] and call [Job.Run]. [Job.Plan] only lists the files, and
 // [Job.Apply] removes those of a plan. The server may run meanwhile.
 //
 // # What is removed
@@ -18,7 +18,9 @@
 // [Limits]. They stay as long as their server has to copy the state of a leader and has not
 // followed one yet.
 //
-// Safeguards:
+// A server whose disk fills goes further, with [Job.Stock] and [Job.GiveUp].
+//
+// Safeguards of a purge:
 //
 //   - It only removes regular files in version-2 with exactly a name that a server writes (snapshot.<hex>, with .gz or .snappy, and log.<hex>). It ignores symbolic links and all other names.
 //   - It skips and reports files that a process has open.

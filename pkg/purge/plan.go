@@ -37,6 +37,7 @@ type Job struct {
 	// waiting for it.
 	NoWait bool
 
+	evenOpen bool // see GiveUp
 	// around, if set, executes each removal of a file and each sync of a directory. Tests use it to
 	// make them fail.
 	around func(op, name string, act func() error) error

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
@@ -382,26 +381,6 @@ func TestMissingDirectory(t *testing.T) {
 	if _, err = (Job{DataDir: filepath.Join(dir, versionDir), Keep: 3}).Plan(); err == nil || !strings.Contains(err.Error(), "name the directory above") {
 		t.Errorf("got %v", err)
 	}
-}
-
-func TestEvery(t *testing.T) {
-	j := javaDirs(t)
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithCancel(t.Context())
-		start := time.Now()
-		var at []time.Duration
-		j.Every(ctx, time.Hour, func(_ Plan, r Result, err error) {
-			if err != nil || (len(r.Removed) > 0) != (len(at) == 0) {
-				t.Errorf("run %d removed %d: %v", len(at), len(r.Removed), err)
-			}
-			if at = append(at, time.Since(start)); len(at) == 3 {
-				cancel()
-			}
-		})
-		if !slices.Equal(at, []time.Duration{0, time.Hour, 2 * time.Hour}) {
-			t.Errorf("ran at %v", at)
-		}
-	})
 }
 
 // FuzzName asks that only names a server writes are taken for its files.

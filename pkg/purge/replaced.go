@@ -41,7 +41,8 @@ type Replaced struct {
 	Reason string // why it is removed, or why it stays although it exceeds a limit
 
 	files   []os.FileInfo
-	foreign string // a name in it that no server writes
+	devices []uint64 // of the directory of each file
+	foreign string   // a name in it that no server writes
 }
 
 func (j Job) homes() []string {
@@ -186,6 +187,7 @@ func listReplaced(homes []string) ([]Replaced, error) {
 
 func (r *Replaced) add(dir string) error {
 	r.Dirs = append(r.Dirs, dir)
+	device := DeviceOf(dir)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -201,7 +203,7 @@ func (r *Replaced) add(dir string) error {
 		if err != nil {
 			return err
 		}
-		r.files = append(r.files, info)
+		r.files, r.devices = append(r.files, info), append(r.devices, device)
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/pipeline"
+	"github.com/zkctl/zkctl/pkg/server/quorum"
 	"github.com/zkctl/zkctl/pkg/server/storage"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/zab"
@@ -20,6 +21,7 @@ type diskLog struct {
 	pipeline *pipeline.Pipeline
 	maxSize  int64                                       // of a log file in bytes, 0 for any (txnLogSizeLimitInKb)
 	joins    func(epoch int64, write func() error) error // see Server.joins; may be nil
+	keeper   *diskKeeper                                 // nil if the server deletes nothing
 	// recent are the records of the last Append, and those before it that may not be applied yet.
 	// If the log is deleted, they are not anywhere else.
 	recent   []storage.Record
@@ -38,7 +40,7 @@ func (l *diskLog) Append(ps []zab.Proposal) error {
 	if asked {
 		l.rollAt.Store(int64(ps[0].Zxid))
 	}
-	if l.pipeline.RollWanted() || asked || l.maxSize > 0 && l.store.LogSize() > l.maxSize {
+	if l.pipeline.RollWanted() || asked || l.full() {
 		if err := l.store.Roll(); err != nil {
 			return err
 		}
@@ -48,12 +50,50 @@ func (l *diskLog) Append(ps []zab.Proposal) error {
 	for _, p := range ps {
 		l.recent = append(l.recent, storage.Record{Zxid: int64(p.Zxid), Data: p.Data})
 	}
-	err := l.store.Append(l.recent[before:])
+	err := l.append(l.recent[before:])
 	if err != nil {
 		l.recent = l.recent[:before]
 	}
 	l.size.Store(l.store.LogSize())
 	return err
+}
+
+// full reports whether the log must continue in a new file because of its size.
+func (l *diskLog) full() bool {
+	size := l.store.LogSize()
+	return l.maxSize > 0 && size > l.maxSize || l.keeper != nil && size > l.keeper.fileSize.Load()
+}
+
+// append appends records, each when the disk has room for it.
+func (l *diskLog) append(records []storage.Record) error {
+	if l.keeper == nil || l.keeper.take(records) {
+		return l.store.Append(records)
+	}
+	for i := range records {
+		if err := l.keeper.await(records[i : i+1]); err != nil {
+			return err
+		}
+		if err := l.store.Append(records[i : i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Batch returns how many bytes package quorum should append before it reports them as durable; 0 means any number.
+func (l *diskLog) Batch() int64 {
+	if l.keeper == nil {
+		return 0
+	}
+	return l.keeper.batch.Load()
+}
+
+// Rebase calls change, which truncates the log or installs staged, when the disk has room for that.
+func (l *diskLog) Rebase(staged quorum.Staged, change func() error) error {
+	if l.keeper == nil {
+		return change()
+	}
+	return l.keeper.rebase(pipeline.SnapshotSizeOf(staged), change)
 }
 
 // toRead returns how many bytes of the logs a start would read now. It may be called from any goroutine.
@@ -91,10 +131,20 @@ func (l *diskLog) unapplied() []zab.Proposal {
 }
 
 // Sync implements [quorum.Log].
-func (l *diskLog) Sync() error { return l.store.Sync() }
+func (l *diskLog) Sync() error {
+	err := l.store.Sync()
+	if k := l.keeper; k != nil {
+		k.flushed()
+		k.reported = l.store.LastZxid()
+	}
+	return err
+}
 
 // WriteEpochs implements [quorum.Log].
 func (l *diskLog) WriteEpochs(e zab.Epochs) error {
+	if l.keeper != nil {
+		l.keeper.roomForSmallFiles()
+	}
 	write := func() error { return l.store.WriteEpochs(storage.Epochs(e)) }
 	if l.joins == nil {
 		return write()

@@ -40,7 +40,11 @@ func (s *Server) runWithFiles(ctx context.Context) error {
 		wg.Go(func() { s.purgeLoop(writing) })
 	}
 	if s.cfg.PurgeInterval > 0 || s.opts.ScheduledPurge != nil {
-		wg.Go(func() { s.purgeWhenFilling(writing) })
+		k := s.newDiskKeeper(writing)
+		s.diskLog.keeper = k
+		s.keeper.Store(k)
+		defer s.keeper.Store(nil)
+		wg.Go(k.run)
 	}
 	defer wg.Wait()
 	go watchFiles(writing, s.store, max(s.cfg.TickTime/2, time.Millisecond), stop) // not waited for, because the disk may hang

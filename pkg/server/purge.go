@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/purge"
 	"github.com/zkctl/zkctl/pkg/server/storage"
@@ -10,7 +11,19 @@ import (
 // purgeLoop removes old snapshots and logs, and replaced histories, at the start and at
 // every purge interval (autopurge.purgeInterval, DatadirCleanupManager.java).
 func (s *Server) purgeLoop(ctx context.Context) {
-	s.purgeJob(s.cfg.PurgeRetainCount).Every(ctx, s.cfg.PurgeInterval, s.reportPurge)
+	ticker := time.NewTicker(s.cfg.PurgeInterval)
+	defer ticker.Stop()
+	for ctx.Err() == nil {
+		job := s.purgeJob(s.cfg.PurgeRetainCount)
+		if s.opts.ScheduledKeepFor != nil { // purge.keepFor of an installed server, which may change while it runs
+			job.KeepFor = s.opts.ScheduledKeepFor(ctx)
+		}
+		s.reportPurge(job.Run(ctx))
+		select {
+		case <-ctx.Done():
+		case <-ticker.C:
+		}
+	}
 }
 
 func (s *Server) purgeJob(keep int) purge.Job {

@@ -63,10 +63,12 @@ type Options struct {
 	// after Run.
 	Events *events.Log
 	// ScheduledPurge returns the number of snapshots that a purge outside of the server keeps, or
-	// 0 if none is scheduled. The server then also purges while its disk fills. It may be nil.
+	// 0 if none is scheduled. The server then also keeps its disk from filling. It may be nil.
 	ScheduledPurge func(context.Context) int
 	// ScheduledKeepFor returns how much history that purge keeps in addition. It may be nil.
 	ScheduledKeepFor func(context.Context) time.Duration
+	// SpareFiles lists further files that such a server may delete as its last resort, the least valuable first. It may be nil.
+	SpareFiles func() []SpareFile
 	// ScheduledBackup returns the state of the scheduled backups on the host, or nil if there are none. The server
 	// calls it every few seconds, and reports the result in envi and its metrics. It may be nil.
 	ScheduledBackup func() *fourletter.Backup
@@ -117,6 +119,7 @@ type Server struct {
 	conditions *condition.Registry // the problems of this server
 	record     recorder
 	space      []*diskSpace
+	keeper     atomic.Pointer[diskKeeper] // nil while the consensus does not run
 	backup     atomic.Pointer[fourletter.Backup]
 	undoSince  atomic.Pointer[time.Time]
 	memory     *memoryWatch
@@ -244,6 +247,7 @@ func (s *Server) storageOptions() storage.Options {
 		Compression: storage.Compression(c.SnapshotCompression),
 		Tree:        tree.Options{ExtendedTypes: c.ExtendedTypesEnabled, Emulate353TTL: c.Emulate353TTLNodes},
 		Logger:      s.log, Metrics: s.metrics,
+		Reserve: func(size int64) (func(), error) { return s.keeper.Load().reserveSnapshot(size) },
 	}
 }
 

@@ -52,6 +52,8 @@ const (
 	MemoryFull Code = "memory-full"
 	// DiskStalled: the disk of this server has not finished a write for seconds.
 	DiskStalled Code = "disk-stalled"
+	// DiskTooSmall: this server leads, and refuses writes that add to the tree because its disk has no room for a larger one.
+	DiskTooSmall Code = "disk-too-small"
 	// LinkUnsteady: another server has repeatedly fallen silent without a restart, or the link to it loses packets.
 	LinkUnsteady Code = "link-unsteady"
 	// QuorumPortClosed: another voter runs, but this server cannot connect to its quorum port, and so could not follow it.
@@ -72,7 +74,7 @@ func gravities() map[Code]Gravity {
 	return map[Code]Gravity{
 		TreeDiffers: Error, FilesGone: Error, KeptOut: Error, WaitsForVoters: Error, CertificateInvalid: Error, MemoryFull: Error,
 		DigestsUnfit: Warning, ForeignServer: Warning, DuplicateServer: Warning, CertificateExpires: Warning, MemoryLow: Warning,
-		DiskStalled: Error, LinkUnsteady: Warning, QuorumPortClosed: Warning, ClientsDropped: Warning,
+		DiskStalled: Error, DiskTooSmall: Error, LinkUnsteady: Warning, QuorumPortClosed: Warning, ClientsDropped: Warning,
 		GivenUp: Error, TwoHistories: Error, openfiles.Code: Error, cgroup.Code: Warning,
 	}
 }

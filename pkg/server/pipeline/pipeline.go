@@ -79,7 +79,8 @@ type Pipeline struct {
 	applied    atomic.Int64 // see Applied
 	replaced   atomic.Int64 // likewise
 	treeLimit  atomic.Int64 // see LimitTree
-	fuzzy      bool         // the tree may be newer than its zxid; see checkDigest
+	diskLimits atomic.Pointer[DiskLimits]
+	fuzzy      bool // the tree may be newer than its zxid; see checkDigest
 	membership atomic.Pointer[membership]
 	writers    writers.Writers // counted with mu locked
 	// preparerWaits says that the preparer waits for mu; see preparerLock.

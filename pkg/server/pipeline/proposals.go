@@ -67,6 +67,9 @@ func (w *window) used(applied int64) int {
 // calls the handler of writes after the next transactions have been applied.
 func (p *Pipeline) room(cur *leaderTerm) int {
 	size := p.cfg.Tuning.Value(tuning.Window, int(p.memory.limit/2))
+	if l := p.diskLimits.Load(); l != nil {
+		size = int(min(int64(size), l.Window))
+	}
 	if room := size - cur.window.used(p.applied.Load()); room > 0 {
 		return room
 	}

@@ -158,6 +158,7 @@ func (p *Pipeline) startBatch(prep *preparer, batch []prepItem) {
 	c.start(p.tree)
 	p.m.ChangesRemoved.Add(int64(c.dropApplied(c.applied)))
 	prep.room.measure(p.tree.Usage(), c.grownApplied)
+	prep.room.measureDisk(p.diskLimits.Load(), p.tree, c.grownApplied)
 	for i := range batch {
 		c.wantFor(&batch[i].write)
 	}

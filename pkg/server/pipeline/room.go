@@ -26,6 +26,8 @@ type room struct {
 	limit   *atomic.Int64 // see LimitTree
 	refused *metrics.Counter
 	until   int64 // the value of changes.grown at which the tree is full
+
+	beyondDisk int64 // the value above which the tree does not fit on the disk
 }
 
 // measure updates the room at the start of a batch; the tree is locked.
@@ -37,17 +39,24 @@ func (r *room) measure(u tree.Usage, grownApplied int64) {
 // adds to it. A multi fails at its first operation that adds something.
 func (p *preparer) checkRoom(w *write, body txn.Body) error {
 	m := p.before
-	if m.grown < p.room.until || p.changes.grown <= m.grown || w.Op == proto.OpReconfig {
+	why := errNoRoom
+	switch {
+	case p.changes.grown <= m.grown || w.Op == proto.OpReconfig:
+		return nil
+	case m.grown >= p.room.until:
+		p.room.refused.Inc()
+	case p.changes.grown > p.room.beyondDisk:
+		why = errNoDiskRoom
+	default:
 		return nil
 	}
-	p.room.refused.Inc()
 	multi, ok := body.(*txn.Multi)
 	if !ok {
-		return errNoRoom
+		return why
 	}
 	failed := p.changes.firstGrowing(m, multi.Parts)
 	p.changes.undo(m)
-	code := codeOf(errNoRoom)
+	code := codeOf(why)
 	for i := failed; i < len(multi.Parts); i++ {
 		multi.Parts[i] = txn.Part{Type: proto.OpError, Body: &txn.Error{Code: code}}
 		code = proto.ErrRuntimeInconsistency

@@ -68,7 +68,15 @@ func (p *Pipeline) countForSnapshot(n, bytes int) {
 	s.logged.Add(int64(n))
 	s.replay.Add(int64(n))
 	s.bytes.Add(int64(bytes))
-	if !s.due(p.clock()) || !s.running.CompareAndSwap(false, true) {
+	if s.due(p.clock()) {
+		p.startSnapshot()
+	}
+}
+
+// startSnapshot starts a snapshot unless one is being written; p.mu is locked.
+func (p *Pipeline) startSnapshot() {
+	s := &p.snapshot
+	if !s.running.CompareAndSwap(false, true) {
 		return
 	}
 	s.schedule(p.cfg)

@@ -50,6 +50,15 @@ type disk struct {
 	closed    bool // also after an error
 }
 
+// A tightLog is a [Log] that looks after the space on its disk.
+type tightLog interface {
+	// Batch returns how many bytes should be appended at most before they are reported as durable; 0 means any number.
+	// Append may wait for a snapshot to replace the log, and a snapshot has only committed transactions.
+	Batch() int64
+	// Rebase calls change, which truncates the log or installs staged, when there is room for that. staged may be nil.
+	Rebase(staged Staged, change func() error) error
+}
+
 // base changes the snapshot or the end on which the log builds; a [Machine] implements it.
 type base interface {
 	Truncate(zab.Zxid) error
@@ -93,7 +102,7 @@ func (d *disk) finish() {
 		d.finishing = true
 		d.work.Wait()
 	}
-	if !d.closed && len(d.queue) > 0 {
+	for !d.closed && len(d.queue) > 0 {
 		d.next(false)
 	}
 }
@@ -132,9 +141,10 @@ func (d *disk) waiting() bool { return d.filled.Load() }
 // next performs the queued jobs, perhaps as a helper, and returns the mark of the last one;
 // false if the disk has failed. d.mu is locked, but not meanwhile.
 func (d *disk) next(helper bool) (mark uint64, ok bool) {
-	jobs := d.queue
-	d.queue, d.busy = nil, true
-	d.filled.Store(false)
+	n := d.together()
+	jobs := d.queue[:n]
+	d.queue, d.busy = append([]diskJob(nil), d.queue[n:]...), true
+	d.filled.Store(len(d.queue) > 0)
 	d.mu.Unlock()
 	if helper {
 		d.helpers.Pause()
@@ -155,6 +165,26 @@ func (d *disk) next(helper bool) (mark uint64, ok bool) {
 		d.work.Broadcast()
 	}
 	return jobs[len(jobs)-1].mark, err == nil
+}
+
+// together returns how many of the queued jobs are done as one batch; d.mu is locked.
+func (d *disk) together() int {
+	var room int64
+	if l, ok := d.log.(tightLog); ok {
+		room = l.Batch()
+	}
+	if room == 0 {
+		return len(d.queue)
+	}
+	for i, j := range d.queue {
+		for _, p := range j.proposals {
+			room -= int64(len(p.Data))
+		}
+		if room <= 0 || j.truncate != nil || j.install != nil { // the machine gets no commits until these are durable
+			return i + 1
+		}
+	}
+	return len(d.queue)
 }
 
 // Help implements [workqueue.Stage].
@@ -272,6 +302,13 @@ func (d *disk) rebase(j diskJob) error {
 	if err := d.sync(); err != nil {
 		return err
 	}
+	if l, ok := d.log.(tightLog); ok {
+		return l.Rebase(j.staged, func() error { return d.changeBase(j) })
+	}
+	return d.changeBase(j)
+}
+
+func (d *disk) changeBase(j diskJob) error {
 	if j.truncate != nil {
 		if err := d.base.Truncate(*j.truncate); err != nil {
 			return fmt.Errorf("truncate the log after %s: %w", *j.truncate, err)

@@ -101,7 +101,7 @@ func (s *Store) begin(zxid int64) error {
 	if err != nil {
 		return err
 	}
-	g := &segment{file: f, path: path, block: s.o.PreAllocKB << 10, force: s.o.ForceSync}
+	g := &segment{file: f, path: path, block: s.o.PreAllocKB << 10, ahead: &s.ahead, force: s.o.ForceSync}
 	if err := g.start(); err != nil {
 		return errors.Join(err, f.Close())
 	}
@@ -211,6 +211,28 @@ func (s *Store) closeSegment() error {
 	}
 	return g.close(rest)
 }
+
+// RollTo is Roll, but it creates the next file at once. zxid is that of the next record. The name of that file shows that a
+// snapshot of the transaction before it replaces all other logs.
+func (s *Store) RollTo(zxid int64) error {
+	if s.seg != nil && s.LogSize() == logHeaderSize {
+		return nil
+	}
+	if err := s.Roll(); err != nil {
+		return err
+	}
+	if !s.recovered || !logwalk.Follows(s.last, zxid) {
+		return nil // Append reports it
+	}
+	if err := s.begin(zxid); err != nil {
+		return s.fail(fmt.Errorf("begin log file: %w", err))
+	}
+	return nil
+}
+
+// LimitPreAlloc keeps the space that is reserved after the records below about twice so many bytes; 0 means no limit. It may
+// be called from any goroutine.
+func (s *Store) LimitPreAlloc(bytes int64) { s.ahead.Store(bytes) }
 
 // SinceRoll returns how much was appended since Open or the last Roll. snapCount and
 // snapSizeLimitInKb limit it.

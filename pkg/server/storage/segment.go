@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
@@ -49,6 +50,8 @@ type segment struct {
 	used   int64 // nothing was written after this offset
 	marked bool  // markNotSynced has written its mark
 
+	ahead *atomic.Int64 // see Store.LimitPreAlloc
+
 	key     uint32     // of the marks after the records
 	kept    placedMark // the newest durable one; at is 0 if there is none
 	header  int64      // from of the mark in the header; 0 if that does not have the key yet
@@ -80,9 +83,16 @@ func (g *segment) grow(end int64) error {
 	if g.block <= 0 || end+growMargin < g.size {
 		return nil
 	}
-	size := g.size + g.block
+	block := g.block
+	if most := g.ahead.Load(); most > 0 {
+		if end-g.pos > most { // a mark can be far ahead, and needs only its page
+			return nil
+		}
+		block = min(block, most)
+	}
+	size := g.size + block
 	for end+growMargin >= size {
-		size += g.block
+		size += block
 	}
 	if err := g.file.Allocate(size); err != nil {
 		return err

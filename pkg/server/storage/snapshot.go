@@ -76,7 +76,14 @@ func (s *Store) WriteSnapshot(snap Snapshotter, digest *uint64) (SnapshotInfo, e
 	if err := s.usable(); err != nil {
 		return SnapshotInfo{}, err
 	}
-	generation := s.generation.Load()
+	generation := s.generation.Load() // before Reserve, which may wait for a truncation
+	if sized, ok := snap.(interface{ Size() int64 }); ok && s.o.Reserve != nil {
+		done, err := s.o.Reserve(sized.Size())
+		if err != nil {
+			return SnapshotInfo{}, err
+		}
+		defer done()
+	}
 	s.snapshots.Lock()
 	defer s.snapshots.Unlock()
 	if path, size, _ := s.findSnapshot(snap.Zxid()); path != "" { // an invalid one is replaced

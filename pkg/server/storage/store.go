@@ -76,6 +76,10 @@ type Options struct {
 	// [Store.Check]. Sync then fails if they are gone for longer than this. 0 disables it.
 	CheckEvery time.Duration
 
+	// Reserve is called before WriteSnapshot writes about so many bytes, without compression, and done afterwards. After
+	// an error, the snapshot is not written. It may be nil.
+	Reserve func(size int64) (done func(), err error)
+
 	Tree   tree.Options
 	FS     disk.FS      // nil means that of the operating system
 	Logger *slog.Logger // nil discards the messages
@@ -104,6 +108,7 @@ type Store struct {
 	origin    Origin  // as in its file
 	buf       []byte
 	sinceRoll LogVolume
+	ahead     atomic.Int64 // see LimitPreAlloc
 
 	snapshots  sync.Mutex    // held while a snapshot is written
 	generation atomic.Uint64 // of the history; incremented when it is cut

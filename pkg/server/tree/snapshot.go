@@ -16,6 +16,7 @@ type Snapshot struct {
 	zxid     int64
 	digest   uint64
 	nodes    int
+	size     int64
 	sessions *pmap[longKey, session]
 	acls     *pmap[longKey, *aclEntry]
 }
@@ -25,10 +26,19 @@ type Snapshot struct {
 func (t *Tree) Snapshot() *Snapshot {
 	t.current.Add(1)
 	return &Snapshot{
-		m: t.memory, zxid: t.lastZxid, digest: t.digest.sum, nodes: t.nodes,
+		m: t.memory, zxid: t.lastZxid, digest: t.digest.sum, nodes: t.nodes, size: t.SnapshotSize(),
 		sessions: t.sessions, acls: t.acls.byID,
 	}
 }
+
+// SnapshotSize returns about how many bytes [Snapshot.WriteTo] would write, in constant time.
+func (t *Tree) SnapshotSize() int64 {
+	const lengths, session = 2 * 4, 8 + 4
+	return t.dataSize + int64(t.nodes+1)*(lengths+storedSize) + int64(t.sessions.len())*session + t.acls.bytes
+}
+
+// Size is [Tree.SnapshotSize] at that point.
+func (s *Snapshot) Size() int64 { return s.size }
 
 // Zxid is the last transaction in the snapshot.
 func (s *Snapshot) Zxid() int64 { return s.zxid }

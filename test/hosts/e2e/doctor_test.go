@@ -39,6 +39,9 @@ func TestDoctor(t *testing.T) {
 				return err
 			}
 		}
+		if err := h.FillDisk(t.Context(), "/var/lib"); err != nil { // the server gives up its own files first
+			return err
+		}
 		if state := execIn(t, h, `systemctl show -p ActiveState "$1"`, unit); state == "ActiveState=active" {
 			return fmt.Errorf("it still runs")
 		}

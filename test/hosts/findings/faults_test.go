@@ -45,6 +45,9 @@ until ss -ltn | grep -q ':2181 '; do sleep 0.1; done`), start)},
 			before := unit()
 			eventually(t, "the server to stop", func() error {
 				s.Fill(t, 50, 4000, s.Others(s.h)...)
+				if err := s.h.FillDisk(t.Context(), "/var/lib"); err != nil { // the server gives up its own files first
+					return err
+				}
 				// Apache's server may stop serving and let its process run.
 				if _, err := hostclient.Srvr(t.Context(), s.Controller(), s.h.Name+":2181", 5*time.Second); err == nil && unit() == before {
 					return errors.New("it still serves")
@@ -225,8 +228,9 @@ func notCaused() map[doctor.Code]string {
 
 		doctor.Flapping: unsteady, doctor.SessionsExpired: unsteady, doctor.ManyWatches: unsteady, doctor.ManyEphemerals: unsteady,
 
-		doctor.SequenceLimit:             "it needs a billion creates, or a prepared snapshot: TestSequenceCounters in test/cli/limits",
-		doctor.Code(condition.MemoryLow): memory, doctor.Code(condition.MemoryFull): memory,
+		doctor.SequenceLimit:                "it needs a billion creates, or a prepared snapshot: TestSequenceCounters in test/cli/limits",
+		doctor.Code(condition.DiskTooSmall): "it needs a tree of half the disk: TestGrowthIsRefused in test/server/smalldisk",
+		doctor.Code(condition.MemoryLow):    memory, doctor.Code(condition.MemoryFull): memory,
 
 		doctor.InventoryOutdated: identity, doctor.InventoryMismatch: identity, doctor.DataMissing: identity,
 

@@ -106,7 +106,7 @@ func situations() []situation {
 		"foreign_server": "ForeignServer:warning", "duplicate_server": "DuplicateServer:warning", "waits_for_voters": "WaitsForVoters:critical",
 		"certificate_expires": "CertificateExpires:warning", "certificate_invalid": "CertificateInvalid:critical",
 		"digests_unfit": "DigestsUnfit:warning", "memory_low": "MemoryLow:warning", "memory_full": "MemoryFull:critical", "connections_full": "ConnectionsFull:critical",
-		"disk_stalled": "DiskStalled:critical", "link_unsteady": "LinkUnsteady:warning", "quorum_port_closed": "QuorumPortClosed:warning",
+		"disk_too_small": "DiskTooSmall:critical", "disk_stalled": "DiskStalled:critical", "link_unsteady": "LinkUnsteady:warning", "quorum_port_closed": "QuorumPortClosed:warning",
 		"cpu_throttled": "CPUThrottled:warning", "clients_dropped": "ClientsDropped:warning", "given_up": "GivenUp:critical", "two_histories": "TwoHistories:critical",
 	} {
 		list = append(list, situation{"condition " + name, series{"zk2 condition_" + name: "0x9 1x10"}, alert})

@@ -115,7 +115,8 @@ func (o *serverOptions) serve(c *cli.Context) error {
 		return o.answerProbe(cfg, c.Int(canResumeFlag))
 	}
 	go r.unit() // while the data are loaded
-	log, level, flushLog, err := o.openLog()
+	logFile := o.newLogFile()
+	log, level, flushLog, err := o.openLog(logFile)
 	if err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	ctx, cancel := context.WithCancel(c.Context)
 	defer cancel()
 	go watchLevel(ctx, level, filepath.Join(filepath.Dir(o.pidFile), levelFile), log)
-	srv := o.newServer(ctx, cfg, r, log, record)
+	srv := o.newServer(ctx, cfg, r, log, logFile, record)
 	stopRescue = offerRescue(o.pidFile, srv, log)
 	stopControl, err := daemon.Serve(ctx, o.socket(), func(ctx context.Context, command string) (string, error) { return control(ctx, srv, r, command) })
 	if err != nil {
@@ -158,7 +159,7 @@ func (o *serverOptions) serve(c *cli.Context) error {
 	return logEnd(ctx, Advise(err, cfg), log, record)
 }
 
-func (o *serverOptions) newServer(ctx context.Context, cfg *config.Config, r *restarter, log *slog.Logger, record *events.Log) (srv *server.Server) {
+func (o *serverOptions) newServer(ctx context.Context, cfg *config.Config, r *restarter, log *slog.Logger, logFile *lumberjack.Logger, record *events.Log) (srv *server.Server) {
 	schedule := newPurgeSchedule(o.config)
 	r.config, r.reread = cfg, func() (*config.Config, error) {
 		sources, _ := o.sources() // they were valid at the start
@@ -170,7 +171,7 @@ func (o *serverOptions) newServer(ctx context.Context, cfg *config.Config, r *re
 	}
 	loading, loaded := context.WithTimeout(ctx, loadPatience)
 	srv = server.New(cfg, server.Options{Version: o.env.Build.Server(), Logger: log, Events: record, OwnProcess: true, ScheduledBackup: scheduledBackup(o.config),
-		Resume: r.resumed, Suspended: func(st *inplace.State) { r.suspended = st },
+		SpareFiles: spareFiles(o.config, logFile), Resume: r.resumed, Suspended: func(st *inplace.State) { r.suspended = st },
 		ScheduledPurge: schedule.keep, ScheduledKeepFor: schedule.keepFor, Ready: func() {
 			if !cfg.Distributed() {
 				awaitAlive(ctx, srv, log) // an ensemble's server waits for the others instead
@@ -252,16 +253,23 @@ func watchdog(ctx context.Context, srv *server.Server, log *slog.Logger) {
 	}
 }
 
+// newLogFile returns the file that the flags ask for, or nil. The first message opens it.
+func (o *serverOptions) newLogFile() *lumberjack.Logger {
+	if o.logFile == "" {
+		return nil
+	}
+	return &lumberjack.Logger{Filename: o.logFile, MaxSize: logMaxMB, MaxBackups: logBackups, MaxAge: logMaxDays, Compress: true}
+}
+
 // openLog opens the log that the flags ask for. The function waits for the queued messages, and closes the file.
-func (o *serverOptions) openLog() (*slog.Logger, *slog.LevelVar, func(), error) {
+func (o *serverOptions) openLog(f *lumberjack.Logger) (*slog.Logger, *slog.LevelVar, func(), error) {
 	level := new(slog.LevelVar)
 	if err := o.checkLog(level); err != nil {
 		return nil, nil, nil, err
 	}
 	var out io.Writer = o.env.Stderr
 	closeLog := func() {}
-	if o.logFile != "" {
-		f := &lumberjack.Logger{Filename: o.logFile, MaxSize: logMaxMB, MaxBackups: logBackups, MaxAge: logMaxDays, Compress: true}
+	if f != nil {
 		out, closeLog = f, func() { _ = f.Close() }
 	}
 	options := &slog.HandlerOptions{Level: level}

@@ -84,7 +84,7 @@ func (o *serverOptions) temporary(c *cli.Context) (err error) {
 
 // serveTemporary prints the address when the server serves, and returns when it has ended.
 func (o *serverOptions) serveTemporary(ctx context.Context, cfg *config.Config) error {
-	log, _, flushLog, err := o.openLog()
+	log, _, flushLog, err := o.openLog(o.newLogFile())
 	if err != nil {
 		return err
 	}
