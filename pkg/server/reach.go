@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/wire/reach"
@@ -36,5 +35,3 @@ func (s *Server) stretches() func() []reach.Stretch {
 		}
 	}
 }
-
-func (s *Server) watchReach(context.Context, string) {}

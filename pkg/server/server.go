@@ -121,7 +121,6 @@ type Server struct {
 	space      []*diskSpace
 	keeper     atomic.Pointer[diskKeeper] // nil while the consensus does not run
 	backup     atomic.Pointer[fourletter.Backup]
-	undoSince  atomic.Pointer[time.Time]
 	memory     *memoryWatch
 	recoveries *recoveries
 
@@ -357,7 +356,6 @@ func (s *Server) serve(outer context.Context) error {
 	run("events", s.watchEvents)
 	run("subtrees", s.report.WatchTree)
 	go s.watchBackups(ctx)
-	go s.watchReach(ctx, s.cfg.DataDir)
 	for _, d := range s.space {
 		go d.watch(ctx) // not waited for, because the disk may hang
 	}

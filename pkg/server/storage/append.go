@@ -47,6 +47,7 @@ func (s *Store) Append(records []Record) error {
 			return err
 		}
 	}
+	s.noteEpochEnds(s.last, records...)
 	s.last = last
 	s.sinceRoll.add(added)
 	s.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/logwalk"
 	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/pkg/server/storage/internal/adler32"
 	"github.com/zkctl/zkctl/pkg/server/txn"
@@ -286,7 +287,11 @@ func (w *sumWriter) Write(p []byte) (int, error) {
 func writeSnapshot(w *sumWriter, snap Snapshotter, digest *uint64) error {
 	h := binary.BigEndian.AppendUint32(nil, snapshotMagic)
 	h = binary.BigEndian.AppendUint32(h, formatVersion)
-	if _, err := w.Write(binary.BigEndian.AppendUint64(h, 1<<64-1)); err != nil { // dbid -1
+	dbid := uint64(1<<64 - 1)
+	if sent, ok := snap.(logwalk.FromLeader); ok && sent.EpochEnds() != nil {
+		dbid = exactMark
+	}
+	if _, err := w.Write(binary.BigEndian.AppendUint64(h, dbid)); err != nil {
 		return err
 	}
 	b := bufio.NewWriterSize(w, readBuffer)
