@@ -9,6 +9,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -173,6 +174,45 @@ func TestFormerLeaderKeepsItsEpoch(t *testing.T) {
 	Eventually(t, "status to promise as much as before", func() bool { return !c.promised(1, 2, 3).After(start) })
 	if alone := c.checkPromise(3); !alone.After(start) {
 		t.Errorf("a server with a gap promises %v", alone)
+	}
+}
+
+// Other servers start on a leader's snapshot and on the noted ends of epochs, and can lead those that return.
+func TestOthersTakeOverKeptHistory(t *testing.T) {
+	releases := Releases()
+	earlier := Released(t, releases[len(releases)-1])
+	for name, other := range map[string]Launcher{
+		"Apache ZooKeeper": Java(t),
+		"the last release": func(config string) *exec.Cmd {
+			return exec.Command(earlier, "server", "start-foreground", "--config", config)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := startChronicle(t)
+			sid := c.WaitLeader()
+			c.away(sid, c.Stop, 1)
+			c.write()
+			c.Stop(sid)
+			c.servers[sid-1].launch = other
+			startServing(t, c.Ensemble, sid)
+			c.away(c.WaitLeader(), c.Stop, 0)
+			c.away(sid, c.Stop, 0)
+			c.Stop(sid)
+			c.servers[sid-1].launch = Zkctl(t)
+			startServing(t, c.Ensemble, sid)
+			owed := c.acknowledged()
+			conn := client(t, c.Addr(sid))
+			_, err := conn.Sync("/h")
+			testutil.Must(t, err)
+			has, _, err := conn.Children("/h")
+			testutil.Must(t, err)
+			for _, name := range has {
+				delete(owed, name)
+			}
+			if len(owed) > 0 {
+				t.Errorf("server %d lacks %d writes", sid, len(owed))
+			}
+		})
 	}
 }
 
