@@ -62,11 +62,11 @@ func continues(last, first int64, record logwalk.Record, snapshots []NamedFile) 
 	return first <= last || record.Follows(last, first) && !slices.ContainsFunc(snapshots, between)
 }
 
-// A span is the first and the last zxid in a log.
-type span struct{ first, last int64 }
+// A logSpan is the first and the last zxid in a log.
+type logSpan struct{ first, last int64 }
 
 // logs returns the spans of the logs that have records.
-func (v *Surveyor) logs() (spans []span, record logwalk.Record, err error) {
+func (v *Surveyor) logs() (spans []logSpan, record logwalk.Record, err error) {
 	dir := filepath.Join(cmp.Or(v.LogDir, v.DataDir), VersionDir)
 	_, logs, err := List(v.FS, dir)
 	if err != nil {
@@ -89,7 +89,7 @@ func (v *Surveyor) logs() (spans []span, record logwalk.Record, err error) {
 			ends[f] = last
 		}
 		if last >= f.Zxid {
-			spans = append(spans, span{f.Zxid, last})
+			spans = append(spans, logSpan{f.Zxid, last})
 		}
 	}
 	v.ends = ends
