@@ -92,7 +92,7 @@ func copyBackup(p *ops.Planner, v inventory.Server, history *action.NewHistory, 
 	})
 	p.Machine.NeedSpace(v, int64(sharing)*(size+b.Bytes))
 	p.Out.Files = append(p.Out.Files, action.BackupCopy(v))
-	p.Add(v.Name, "copy the backup to "+v.Name+", and check it there",
+	p.Add(v.Name, "copy the backup to "+v.Name,
 		action.All(history.Prepare(v), action.CopyBackup(v, b.File, b.Content, b.SHA256, size), history.TryBackup(v)))
 }
 
