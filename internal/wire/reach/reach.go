@@ -4,7 +4,6 @@ package reach
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -60,13 +59,4 @@ func Parse(text string) (stretches []Stretch) {
 		stretches = append(stretches, s)
 	}
 	return stretches
-}
-
-// Since returns the first whole second after the oldest snapshot was complete, or zero if that file is gone.
-func Since(oldestSnapshot string) time.Time {
-	info, err := os.Stat(oldestSnapshot)
-	if err != nil {
-		return time.Time{}
-	}
-	return info.ModTime().Add(time.Second).Truncate(time.Second).UTC()
 }

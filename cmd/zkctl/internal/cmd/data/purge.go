@@ -32,6 +32,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/storage"
+	"github.com/zkctl/zkctl/pkg/server/storage/disk"
 	"github.com/zkctl/zkctl/templates"
 )
 
@@ -52,7 +53,8 @@ type PurgeReport struct {
 
 	Replaced []purgedHistory `json:"replaced"` // the replaced data next to version-2, the oldest first
 
-	UndoSince time.Time `json:"undo_since,omitzero"` // of the oldest snapshot that stays
+	UndoSince time.Time       `json:"undo_since,omitzero"` // from then on, the files that stay on this host have all history
+	Stretches []reach.Stretch `json:"stretches,omitempty"` // the parts of the history in them, oldest first
 }
 
 // purgedHistory is replaced data, as zkctl server replaced lists them.
@@ -283,7 +285,9 @@ func (r *PurgeReport) run(ctx context.Context, job purge.Job) error {
 		r.Broken = append(r.Broken, purged(b.File, b.Err.Error()))
 	}
 	if len(plan.Keep) > 0 && plan.Keep[0].Kind == purge.Snapshot {
-		r.UndoSince = reach.Since(plan.Keep[0].Path)
+		files := storage.Surveyor{FS: disk.OS{}, DataDir: job.DataDir, LogDir: job.LogDir}
+		r.Stretches = files.Stretches(int64(plan.Keep[0].Zxid))
+		r.UndoSince = reach.Start(r.Stretches)
 	}
 	r.replaced(plan, result)
 	return err

@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/wire/reach"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -185,10 +186,12 @@ func writeHostPurges(w io.Writer, to ui.Screen, results []HostPurge) error {
 		t.Add(tone, r.Name, result, strconv.Itoa(len(p.Removed)), humanize.Size(p.Bytes+freed), strconv.Itoa(len(p.Skipped)), strconv.Itoa(len(p.Broken)), p.DataDir)
 	}
 	_, err := t.Write(w, to)
+	var stretches []reach.Stretch
 	for _, r := range results {
 		if r.Purge != nil && r.Purge.DryRun {
-			health.WriteUndoReach(w, "after the purge of "+r.Name+", ", r.Purge.UndoSince)
+			stretches = append(stretches, r.Purge.Stretches...)
 		}
 	}
+	health.WriteUndoReach(w, "after this purge, ", reach.Start(stretches))
 	return err
 }
