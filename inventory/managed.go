@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/pkg/authority"
 )
 
@@ -116,7 +117,7 @@ func (s *resolver) installedTLS(i int, out *Server, by string) {
 
 // authorityDir returns the directory of the authority: hosts-tls beside hosts.yaml.
 func (s *resolver) authorityDir(at *node) string {
-	if at == nil || at.src == nil || at.src.name == "<stdin>" {
+	if at == nil || at.src == nil || at.src.name == "<stdin>" || input.IsPipe(at.src.name) {
 		s.r.fault(at, "put tls.managed into a file, and name that with -i too", "tls.managed needs a file, because the certificate authority is kept beside it")
 		return ""
 	}
