@@ -47,9 +47,10 @@ const StorageScript = Storage + `storage "$@"`
 type Loss struct{ What, Remedy string }
 
 // Volatile returns the directories in the output of the function storage whose files do not last. apache says whether
-// the server is Apache ZooKeeper's.
-func Volatile(out string, apache bool) []Loss {
+// the server is Apache ZooKeeper's. If there are keys in only, the other directories are left out.
+func Volatile(out string, apache bool, only ...string) []Loss {
 	s := parseStorage(out)
+	s.dirs = lists.Filter(s.dirs, func(d directory) bool { return len(only) == 0 || slices.Contains(only, d.key) })
 	var names, keys lists.Groups
 	for i, d := range s.dirs {
 		why := s.whyVolatile(d.real)

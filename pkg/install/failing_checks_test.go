@@ -99,7 +99,7 @@ func failingChecks() []failingCheck {
 		{check: "rights", says: "ann cannot run as zookeeper", fault: user},
 		{check: "service manager", says: "systemd does not run", keys: "service: {manager: systemd}", fault: noCron},
 		{check: "logout", says: "kills the processes of ann", keys: "service: {manager: builtin}", prints: outputs{hostfact.LogoutScript: killsAnn}},
-		{check: "storage", says: "/tmp/zk is below /tmp", warns: true, prints: outputs{hostfact.StorageScript: "dataDir\t/tmp/zk\t/tmp/zk\ntemporary\t/tmp\t/tmp\n"}},
+		{check: "storage", says: "/tmp/zk is below /tmp", prints: outputs{hostfact.StorageScript: "dataDir\t/tmp/zk\t/tmp/zk\ntemporary\t/tmp\t/tmp\n"}},
 		{check: "schedule", says: "to run the purge", fault: noCron},
 		{check: "schedule", says: "to run the backup", keys: "backup: {enabled: true, dir: /backups}", fault: noCron},
 		{check: "configuration", says: "ssl.clientAuth", keys: "config: {ssl.clientAuth: maybe}"},

@@ -33,9 +33,14 @@ func (w *world) outlasts(t *testing.T, inv string) {
 }
 
 func lastsWithSudo(t *testing.T, w *world) {
-	execIn(t, w.Servers[0], "mkdir -p /srv/fast /tmp/zk /srv/bound; mount -t tmpfs none /srv/fast; mount --bind /tmp/zk /srv/bound")
-	inv := w.inventory(t, inventorySpec{ssh: "user: ops", extra: "service: {manager: builtin}\npaths: {dataDir: /srv/fast/data, dataLogDir: /srv/bound/log}"})
+	execIn(t, w.Servers[0], "mkdir -p /srv/fast /tmp/zk /srv/bound; mount -t tmpfs none /srv/fast; mount --bind /tmp/zk /srv/bound; ln -s fast /srv/link")
+	const volatile = "service: {manager: builtin}\npaths: {dataDir: /srv/fast/data, dataLogDir: /srv/bound/log"
 	warnings := []string{"dataDir /srv/fast/data is in memory (tmpfs at /srv/fast)", "dataLogDir /srv/bound/log is "}
+	inv := w.inventory(t, inventorySpec{ssh: "user: ops", extra: volatile + "}"})
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), append(warnings, "paths.allowVolatile")...)
+	execIn(t, w.Servers[0], "[ ! -e /srv/fast/data ]")
+	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{ssh: "user: ops", extra: volatile + ", allowVolatile: true}"}), "--yes")
+	inv = w.inventory(t, inventorySpec{ssh: "user: ops", extra: volatile + "}"})
 	says(t, w.OK(t, "install", "-i", inv, "--yes").All(), warnings...)
 	w.outlasts(t, inv)
 	says(t, w.Exits(t, 3, "doctor", "-i", inv).Stdout, append(warnings, "data-volatile")...)
@@ -43,6 +48,8 @@ func lastsWithSudo(t *testing.T, w *world) {
 	saysNot(t, w.OK(t, "install", "-i", inv, "--yes").All(), "a reboot")
 	w.outlasts(t, inv)
 	saysNot(t, w.Zkctl(t, "doctor", "-i", inv).Stdout, "data-volatile")
+	inv = w.inventory(t, inventorySpec{ssh: "user: ops", extra: "service: {manager: builtin}\npaths: {dataLogDir: /srv/link/log}"})
+	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "dataLogDir /srv/link/log (really /srv/fast/log) is in memory")
 }
 
 func lastsWithoutRoot(t *testing.T, w *world) {

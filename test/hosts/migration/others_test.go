@@ -37,6 +37,7 @@ func TestAutomationRunsAgain(t *testing.T) {
 			need.File(t, "/usr/bin/"+c.program, c.from)
 			role, run := string(testutil.ReadFile(t, "testdata/"+c.file)), "cd /; "+c.run+" </dev/null >/root/out 2>&1 || { cat /root/out >&2; exit 1; }"
 			j := startWith(t, apachebed.Options{}, "mkdir /data; mount -t tmpfs -o size=2g,mode=755 disk /data\ncat >/root/"+c.file+" <<'END'\n"+role+"END\n"+run)
+			j.sh("sed -i 's/^paths:$/&\\n  allowVolatile: true/' hosts.yaml") // the disk is a tmpfs
 			const own = "cat /root/*.pp /root/*.yml /etc/cron.d/puppet 2>/dev/null || :"
 			before := j.collect(own)
 			j.expect(0, "migrate --yes", "traces of "+c.tool, "take /opt/zk/conf/zoo.cfg", "below a directory of the old server", reviewed)

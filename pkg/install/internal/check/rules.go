@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
 	"github.com/zkctl/zkctl/inventory"
+	"github.com/zkctl/zkctl/pkg/install/internal/check/preflight"
 	"github.com/zkctl/zkctl/pkg/install/internal/execute/roll"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/admit"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/gate"
@@ -40,7 +41,8 @@ func rules() []func(judge) error {
 		judge.weights,
 		judge.risks,
 		judge.lostWrites,
-		judge.mounts, // --start-empty
+		judge.mounts,  // --start-empty
+		judge.lasting, // paths.allowVolatile
 		judge.logout,
 		judge.commands,
 		judge.history,
@@ -150,6 +152,14 @@ func (j judge) mounts() error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// lasting refuses to put data in memory or into a temporary directory.
+func (j judge) lasting() error {
+	if !j.plan.Job.Has(spec.DirectoriesStep) || !j.plan.Job.Has(spec.ConfigurationStep) {
+		return nil
+	}
+	return preflight.Lasting(j.Inputs)
 }
 
 // commands refuses to count on a host on which the command of an interrupted roll still runs, or has scheduled a reboot. Its

@@ -119,6 +119,10 @@ func killsAtLogout(w *world) {
 	w.logout = hostfact.ParseLogout("KillUserProcesses=b true\nName=ann\nuser=ann\nuid=1000\n")
 }
 
+func installs(w *world) { w.plan.Job.Steps = []spec.Step{spec.DirectoriesStep, spec.ConfigurationStep} }
+
+func movesToTmp(w *world) { w.Hosts.All[1].Servers[0].Paths.DataDir = "/tmp/zk" }
+
 func withUnit(w *world) { w.Hosts.All[1].Servers[0].Service.Manager = inventory.ManagerSystemd }
 
 func unmounted(w *world) {
@@ -228,6 +232,11 @@ var tables = map[string][]row{
 		when("a rescue", "", unmounted, does(spec.RescueStep)),
 		when("a new disk", "", unmounted, func(w *world) { w.plan.Job.NewDisks = []string{"zk2"} }),
 		when("with --start-empty", "", unmounted, func(w *world) { w.Opts.StartEmpty = true }),
+	},
+	"lasting": {
+		when("a disk", "", installs),
+		when("a move to /tmp", "store the data of zk2", installs, movesToTmp),
+		when("a restart moves nothing", "", movesToTmp),
 	},
 	"logout": {
 		when("processes stay", ""),
@@ -482,6 +491,8 @@ func (w *world) giveFacts() {
 		gather.Ask(m, fmt.Sprint("process ", v.Name, false, v.Paths, v.Service.Name, false), known(driver.Process{PID: 7, Argv: []string{driver.LogFile(v)}}))
 		gather.AskAbout(m, "root "+v.Name, func(context.Context, int) (bool, error) { return false, nil }, 7)
 		gather.Ask(m, "logout", known(w.logout))
+		storage := transport.Script("find the file systems of the data", hostfact.StorageScript, v.Paths.DataDir, v.Paths.DataLogDir, v.Backup.Dir)
+		gather.Ask(m, fmt.Sprintf("%q", storage), known(fmt.Sprintf("dataDir\t%s\t%[1]s\ntemporary\t/tmp\t/tmp\n", v.Paths.DataDir)))
 		gather.AskFleet(w.Hosts, "clients "+v.Name, known(2))
 		gather.AskFleet(w.Hosts, "invalid certificate "+v.Name, known(slices.Contains(w.stale, v.Name)))
 		gather.AskFiles(m, "ensembles", func(context.Context, transport.Host, string) ([]record.Ensemble, error) {

@@ -126,7 +126,9 @@ func portable(inv *inventory.Inventory, servers []inventory.Server) inventory.In
 			out.Hosts[i].Paths = servers[i].Paths
 		}
 	}
+	out.Paths.AllowVolatile = false // earlier releases refuse that key, and servers that are installed do not need it
 	for i, h := range inv.Hosts {
+		out.Hosts[i].Paths.AllowVolatile = false
 		if isRelative(inventory.Paths{BaseDir: cmp.Or(h.Backup.Dir, inv.Backup.Dir)}) && servers[i].Backup.IsEnabled() {
 			out.Hosts[i].Backup.Dir = servers[i].Backup.Dir
 		}

@@ -74,7 +74,7 @@ func alter(v reflect.Value) {
 
 func TestNoKeyIsForgotten(t *testing.T) {
 	// These name the server, differ between operators, or follow from other fields.
-	notCompared := []string{"Ensemble", "Name", "ID", "Connection", "SSH", "TLS", "Auth.Login", "Backup.Enabled", "Auth.Servers.Password.Dir", "Paths.BaseDir", "Ports.SecureClient"}
+	notCompared := []string{"Ensemble", "Name", "ID", "Connection", "SSH", "TLS", "Auth.Login", "Backup.Enabled", "Auth.Servers.Password.Dir", "Paths.BaseDir", "Paths.AllowVolatile", "Ports.SecureClient"}
 	_, servers := load(t, "backup: {dir: /backup}\nauth: {users: [{name: a, password: {env: A}}]}\n"+three, nil)
 	base := servers[0]
 	base.Apache = inventory.Apache{Config: "/etc/zoo.cfg"}
