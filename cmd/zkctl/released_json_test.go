@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/inplace"
 	"github.com/zkctl/zkctl/internal/readiness"
+	"github.com/zkctl/zkctl/internal/reservation"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/install"
 	"github.com/zkctl/zkctl/pkg/program"
@@ -72,7 +73,7 @@ func jsonAnswers() map[string][]any {
 		"snapshot stats":            {inspect.SnapshotStats{}},
 		"snapshot verify":           {inspect.SnapshotReport{}},
 		"start":                     {setup.ServiceReport{}, install.Event{}},
-		"status":                    {health.EnsembleReport{}, []observe.EnsembleStatus{}, ui.Failure{}, observe.Ledger{}}, // the ledger is in a znode, which any release may read
+		"status":                    {health.EnsembleReport{}, []observe.EnsembleStatus{}, ui.Failure{}, reservation.Ledger{}}, // the ledger is in a znode, which any release may read
 		"stop":                      {setup.ServiceReport{}, install.Event{}},
 		"tls disable":               {setup.InstallReport{}, install.Event{}},
 		"tls enable":                {setup.InstallReport{}, install.Event{}},

@@ -137,6 +137,14 @@ func reservedTurn(t *testing.T, w *world) {
 	w.OK(t, "status", "-i", inv, "--release", first)
 	w.OK(t, "status", "-i", inv, "--may-stop", other, "--reserve", "2s")
 	w.awaitExit(t, 0, "status", "-i", inv, "--may-stop", first)
+	w.OK(t, "znode", "set", "-i", inv, "/zookeeper/zkctl-reserved", `{"format":1,"reserved":[{"server":"h1","until":"2200-01-01T00:00:00Z","roll":true}]}`)
+	for _, h := range hosts {
+		says(t, w.Exits(t, 3, "status", "-i", inv, "--may-stop", h).Stdout, "by a roll of zkctl")
+	}
+	w.OK(t, "status", "-i", inv, "--release", "h1")
+	w.OK(t, "status", "-i", inv, "--may-stop", "h1", "--reserve", "1h")
+	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--timeout", "2s").All(), "another tool has reserved h1", "--release h1")
+	w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1")
 	for data, advice := range map[string]string{`{"format":2}`: "use a newer one", "junk": "zkctl znode delete"} {
 		w.OK(t, "znode", "set", "-i", inv, "/zookeeper/zkctl-reserved", data)
 		says(t, w.Exits(t, 1, "status", "-i", inv, "--may-stop", first, "--reserve", "1h").All(), advice)

@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/reservation"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 )
@@ -71,27 +72,23 @@ func onMachineOf(targets []target.Target, name string) ([]string, error) {
 	return lists.Map(lists.Filter(targets, func(t target.Target) bool { return namesOf(t)[0] == namesOf(targets[at])[0] }), nameOf), nil
 }
 
-// A Reservation says that a server may be down until some time.
-type Reservation struct {
-	Server string    `json:"server"`
-	ID     int       `json:"id,omitempty"` // absent if it is unknown
-	Until  time.Time `json:"until"`
-}
-
 // Reserve returns a reservation for a server.
-func (s *Survey) Reserve(server string, until time.Time) Reservation {
-	return Reservation{server, lists.First(s.Facts.Servers, func(o doctor.Server) bool { return o.Name == server }).ID, until.UTC()}
+func (s *Survey) Reserve(server string, until time.Time) reservation.Reservation {
+	return reservation.Reservation{Server: server, ID: lists.First(s.Facts.Servers, func(o doctor.Server) bool { return o.Name == server }).ID, Until: until.UTC()}
 }
 
 // NameOf returns the name that this survey has for a reserved server, or "". Another tool may have spelled it differently.
-func (s *Survey) NameOf(r Reservation) string {
+func (s *Survey) NameOf(r reservation.Reservation) string {
 	return lists.First(s.Facts.Servers, func(o doctor.Server) bool { return r.ID > 0 && o.ID == r.ID || o.Name == r.Server }).Name
 }
 
 // MayStop says whether the ensemble goes on serving without some servers, and without the reserved ones. The error has the exit status for a no.
-func (s *Survey) MayStop(servers []string, reserved []Reservation) (*StopReport, error) {
+func (s *Survey) MayStop(servers []string, reserved []reservation.Reservation) (*StopReport, error) {
 	r := &StopReport{Servers: servers}
 	spared, known := s.Facts.Spares(s.Findings, servers)
+	own := func(r reservation.Reservation) bool { return slices.Contains(servers, s.NameOf(r)) }
+	others := lists.Filter(reserved, func(r reservation.Reservation) bool { return !own(r) })
+	rolled := lists.Filter(reserved, func(r reservation.Reservation) bool { return own(r) && r.Roll }) // a tool may repeat its own question
 	why, status := "the other voters could not form a quorum", cmdutil.ExitDegraded
 	switch {
 	case s.Verdict == fourletter.Down:
@@ -100,8 +97,10 @@ func (s *Survey) MayStop(servers []string, reserved []Reservation) (*StopReport,
 		why = "it is the only server"
 	case !known:
 		why = "the leader or the voters are unknown; name all servers, or an inventory"
-	case spared && len(reserved) > 0 && !s.sparesWith(servers, reserved):
-		why = "the turn is reserved for " + humanize.List(lists.Map(reserved, func(r Reservation) string { return r.Server + " until " + r.Until.UTC().Format(time.DateTime) + " UTC" }))
+	case len(rolled) > 0:
+		why = "the turn is reserved for " + reservation.Describe(rolled)
+	case spared && len(others) > 0 && !s.sparesWith(servers, others):
+		why = "the turn is reserved for " + reservation.Describe(others)
 	case spared:
 		r.OK, r.Text = true, humanize.List(servers)+" may go down now: the other voters keep a quorum"
 		return r, nil
@@ -111,7 +110,7 @@ func (s *Survey) MayStop(servers []string, reserved []Reservation) (*StopReport,
 }
 
 // sparesWith reports whether the ensemble can do without the reserved servers, too. It cannot if one of them is unknown.
-func (s *Survey) sparesWith(servers []string, reserved []Reservation) bool {
+func (s *Survey) sparesWith(servers []string, reserved []reservation.Reservation) bool {
 	names := lists.Map(reserved, s.NameOf)
 	spared, _ := s.Facts.Spares(s.Findings, slices.Concat(servers, names))
 	return spared && !slices.Contains(names, "")

@@ -37,9 +37,17 @@ func ApplySeries(ctx context.Context, pl plan.Series, last ...plan.Plan) (result
 	}
 	left := slices.Concat(pl.Plans, last)
 	var trials error
-	err = pl.On.Locks.While(ctx, func() error { // the revision comes first, because all plans depend on the new members
-		return (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error {
+	err = pl.On.Locks.While(ctx, func() error {
+		release, err := awaitStops(ctx, lists.First(left, func(st plan.Plan) bool { return st.Job.Leaves() }), true) // before the members change
+		defer release()
+		if err != nil {
+			return err
+		}
+		return (&Execution{Inputs: pl.On}).Recording(ctx, Applies, nil, func() error { // the revision comes first, because all plans depend on the new members
 			for _, st := range left {
+				if !st.Outside && !st.Job.Leaves() { // its turns make their own reservations
+					release()
+				}
 				res, err := Apply(ctx, st)
 				if _, only := errors.AsType[trialError](err); only { // the members must not stay half changed for it
 					trials, err = errors.Join(trials, err), nil
@@ -88,6 +96,9 @@ func CarryOut(ctx context.Context, pl plan.Plan, do func(*Execution, []HostResul
 			return err
 		}
 		if err := cmp.Or(ex.Locks.CheckReach(len(ex.State.Serving) > 0 && pl.Stops()), ex.Locks.Held.Check(ctx, pl.Hosts()[0].Host)); err != nil {
+			return err
+		}
+		if _, err := awaitStops(ctx, pl, false); err != nil {
 			return err
 		}
 		if err := pl.Recheck(ctx, nil); err != nil {

@@ -57,9 +57,26 @@ func (r *Roller) roll(ctx context.Context, job spec.Intent, stage plan.Stage) {
 
 func isSingle(t plan.Turn) bool { return t.Order != roll.AtOnce }
 
+func (ex *Execution) newRoll() *roll.Roll {
+	return &roll.Roll{Ensemble: rolled{ex, ex.Prober}, Book: &live.Book{Prober: ex.Prober, Credentials: ex.Opts.Credentials}, Servers: ex.Hosts.Servers,
+		Votes: ex.State.Votes(), Parallel: ex.Opts.Parallel, Timeout: ex.Opts.Timeout, Serves: len(ex.State.Serving) > 0}
+}
+
+// awaitStops waits for the reservations of other tools, if a plan only stops or removes servers. If holds is true, it reserves these
+// servers until release is called.
+func awaitStops(ctx context.Context, pl plan.Plan, holds bool) (release func(), err error) {
+	if !pl.Job.Leaves() {
+		return func() {}, nil
+	}
+	r := (&Execution{Inputs: pl.On}).newRoll()
+	r.Base = plan.FormerVoters(pl.On.State, nil)
+	err = r.AwaitStop(ctx, lists.Flat(pl.Hosts(), func(h plan.HostPlan) []string { return h.Stops }), holds)
+	return func() { r.Book.Release(ctx) }, err
+}
+
 func (r *Roller) newRun(ctx context.Context, job spec.Intent, stage plan.Stage) *plan.Run {
-	run := &plan.Run{Inputs: r.Inputs, Roll: &roll.Roll{Ensemble: rolled{r.Execution, r.Prober}, Servers: r.Hosts.Servers, Votes: r.State.Votes(),
-		MayInterrupt: job.MayInterrupt, Parallel: r.Opts.Parallel, Timeout: r.Opts.Timeout, Serves: len(r.State.Serving) > 0}}
+	run := &plan.Run{Inputs: r.Inputs, Roll: r.newRoll()}
+	run.MayInterrupt = job.MayInterrupt
 	run.Make = func(c plan.Change) action.Action {
 		return func(ctx context.Context, m *gather.Machine) error { return r.ChangeOne(ctx, m, c) }
 	}

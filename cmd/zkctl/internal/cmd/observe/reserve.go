@@ -2,7 +2,6 @@ package observe
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,84 +12,26 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/reservation"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
-// reservedPath is the znode with the reservations. Its version lets only one of two tools that ask at once get a yes.
-const reservedPath = "/zookeeper/zkctl-reserved"
-
-const ledgerFormat = 1
-
-// A Ledger has the reservations that have not expired, as they were read.
-type Ledger struct {
-	Format   int                  `json:"format"`
-	Reserved []health.Reservation `json:"reserved"`
-
-	client  *client.Client
-	version int32 // -1 without the znode
-}
-
-func readLedger(ctx context.Context, c *client.Client) (*Ledger, error) {
-	l := &Ledger{client: c, version: -1}
-	if err := c.Sync(ctx, "/"); err != nil {
-		return nil, err
-	}
-	data, stat, err := c.Get(ctx, reservedPath)
-	if errors.Is(err, client.ErrNoNode) {
-		return l, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if json.Unmarshal(data, l) != nil {
-		return nil, fmt.Errorf("%s has no reservations of zkctl; delete it with zkctl znode delete", reservedPath)
-	}
-	if l.Format > ledgerFormat {
-		return nil, fmt.Errorf("%s has format %d, which this zkctl cannot read; use a newer one", reservedPath, l.Format)
-	}
-	l.version, l.Reserved = stat.Version, lists.Filter(l.Reserved, func(r health.Reservation) bool { return r.Until.After(time.Now()) })
-	return l, nil
-}
-
-// without returns the reservations of other servers.
-func (l *Ledger) without(s *health.Survey, servers []string) []health.Reservation {
-	return lists.Filter(l.Reserved, func(r health.Reservation) bool { return !slices.Contains(servers, s.NameOf(r)) })
-}
-
-// errOvertaken means that the reservations have changed since they were read.
-var errOvertaken = errors.New("another reservation came first")
-
-// write gives some servers a reservation of this length, or removes theirs if it is 0.
-func (l *Ledger) write(ctx context.Context, s *health.Survey, servers []string, length time.Duration) error {
-	l.Format, l.Reserved = ledgerFormat, l.without(s, servers)
-	for _, name := range lists.Filter(servers, func(string) bool { return length > 0 }) {
-		l.Reserved = append(l.Reserved, s.Reserve(name, time.Now().Add(length)))
-	}
-	data, err := json.Marshal(l)
-	switch {
-	case err != nil:
-	case l.version >= 0:
-		_, err = l.client.Set(ctx, reservedPath, data, l.version)
-	case length > 0:
-		_, err = l.client.Create(ctx, reservedPath, data, client.Inherit(client.PermRead|client.PermWrite))
-	}
-	if errors.Is(err, client.ErrBadVersion) || errors.Is(err, client.ErrNodeExists) || errors.Is(err, client.ErrNoNode) {
-		return errOvertaken
-	}
-	return err
+// ofOthers returns the reservations of other servers.
+func ofOthers(all []reservation.Reservation, s *health.Survey, servers []string) []reservation.Reservation {
+	return lists.Filter(all, func(r reservation.Reservation) bool { return !slices.Contains(servers, s.NameOf(r)) })
 }
 
 // withLedger calls do with the reservations, and again if another tool has changed them meanwhile.
-func (o *statusOptions) withLedger(ctx context.Context, do func(context.Context, *Ledger) error) error {
+func (o *statusOptions) withLedger(ctx context.Context, do func(context.Context, *reservation.Ledger) error) error {
 	c, err := o.auth.Client(o.targets).Open(ctx, o.env, 0, nil)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = c.Close() }() // if that fails, the session expires
-	for err = errOvertaken; errors.Is(err, errOvertaken); {
+	for err = reservation.ErrOvertaken; errors.Is(err, reservation.ErrOvertaken); {
 		limited, cancel := context.WithTimeout(ctx, 4*o.targets.Timeout)
-		var l *Ledger
-		if l, err = readLedger(limited, c); err == nil {
+		var l *reservation.Ledger
+		if l, err = reservation.Read(limited, c); err == nil {
 			err = do(limited, l)
 		}
 		cancel()
@@ -108,11 +49,12 @@ func (o *statusOptions) decide(ctx context.Context, s *health.Survey, survey fun
 	if exit != nil {
 		return report, exit
 	}
-	err := o.withLedger(ctx, func(ctx context.Context, l *Ledger) error {
-		if report, exit = survey(ctx).MayStop(servers, l.without(s, servers)); exit != nil || o.reserve == 0 {
+	err := o.withLedger(ctx, func(ctx context.Context, l *reservation.Ledger) error {
+		if report, exit = survey(ctx).MayStop(servers, l.Reserved); exit != nil || o.reserve == 0 {
 			return nil
 		}
-		return l.write(ctx, s, servers, o.reserve)
+		own := lists.Map(servers, func(name string) reservation.Reservation { return s.Reserve(name, time.Now().Add(o.reserve)) })
+		return l.Write(ctx, append(ofOthers(l.Reserved, s, servers), own...))
 	})
 	switch {
 	case err != nil && o.reserve > 0:
@@ -132,6 +74,8 @@ func (o *statusOptions) releaseTurn(ctx context.Context, s *health.Survey, chose
 	if err != nil || servers == nil {
 		return "", err
 	}
-	err = o.withLedger(ctx, func(ctx context.Context, l *Ledger) error { return l.write(ctx, s, servers, 0) })
+	err = o.withLedger(ctx, func(ctx context.Context, l *reservation.Ledger) error {
+		return l.Write(ctx, ofOthers(l.Reserved, s, servers))
+	})
 	return "no turn is reserved for " + humanize.List(servers) + " any more", err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/reservation"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -60,26 +61,40 @@ func (r *Roll) needsOthers(t *Turn, statuses []fourletter.Status) bool {
 }
 
 // awaitOthers waits until the participants outside a turn are a quorum and serve. If the leader still uses the former member list,
-// they must be a quorum of that one, too. statuses must be from this moment.
+// they must be a quorum of that one, too. Those that another tool has reserved do not count. It then reserves the servers of the turn.
+// statuses must be from this moment.
 func (r *Roll) awaitOthers(ctx context.Context, t *Turn, statuses []fourletter.Status) error {
 	servers, server := t.names(), t.Servers[0].Name
 	if !t.Runs || !r.needsOthers(t, statuses) {
 		return nil
 	}
-	lack := ""
+	var inTheWay []reservation.Reservation
+	var fatal error
+	lack, current := "", true
 	err := r.Ensemble.Wait(ctx, r.Timeout, server, "wait for a quorum of the others before the restart", func() (string, bool) {
-		if statuses == nil {
+		if !current {
 			statuses = r.Ensemble.Statuses(ctx)
 		}
-		lack, statuses = r.lackWithout(statuses, serves, servers...), nil
-		return lack, lack == ""
+		if lack, current = r.lackWithout(statuses, serves, servers...), false; lack != "" {
+			return lack, false
+		}
+		if inTheWay, fatal = r.reserve(ctx, t, statuses, true); inTheWay != nil {
+			return describe(inTheWay), false
+		}
+		return "", true
 	})
+	if err != nil && lack != "" && ctx.Err() == nil { // a server may be down because of its reservation
+		inTheWay, _ = r.reserve(ctx, t, statuses, false)
+	}
+	if err != nil && inTheWay != nil {
+		return r.refusal("restart", t, inTheWay, err)
+	}
 	if err != nil {
 		return &problem.Problem{Op: "restart", On: server,
 			Err: fmt.Errorf("not done: %s: %w", lack, err),
 			Do:  "start the other servers first; zkctl status shows which ones do not serve"}
 	}
-	return nil
+	return fatal
 }
 
 // awaitJoining gives new and readdressed voters time to join, if the others have no quorum without them during a turn. The turn

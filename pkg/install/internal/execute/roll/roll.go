@@ -30,6 +30,7 @@ const clientPatience = 3 * time.Second
 // A Roll has the facts that all steps share.
 type Roll struct {
 	Ensemble Ensemble
+	Book     Book               // may be nil
 	Servers  []inventory.Server // all of the inventory
 	Base     []inventory.Server // participants of the running ensemble, without new ones
 	Votes    majority.Votes     // of the running ensemble
@@ -197,8 +198,11 @@ func (r *Roll) join(ctx context.Context, turns []*Turn) {
 }
 
 // Take takes the other turns, one after another. If the ensemble has served, the other servers must have a quorum before and
-// during each. It stops at the first error.
+// during each, without those that another tool has reserved. It stops at the first error.
 func (r *Roll) Take(ctx context.Context, turns []*Turn) {
+	if r.Book != nil {
+		defer r.Book.Release(ctx)
+	}
 	r.pending = lists.Filter(turns, (*Turn).isSingle)
 	for statuses := r.Ensemble.Statuses(ctx); len(r.pending) > 0; {
 		r.Serves = r.Serves || slices.ContainsFunc(statuses, func(st fourletter.Status) bool { return st.State == fourletter.Serving })

@@ -170,12 +170,8 @@ func (pr *Prober) Logins(ctx context.Context, v inventory.Server, creds spec.Cre
 		return []*client.SASL{creds.SASL}, nil
 	}
 	var out []*client.SASL
-	if m := pr.Hosts.ConnectedTo(v); m != nil && v.Auth.IsSet() {
-		var has authplan.Found // without the files, the inventory's login is left
-		_ = m.Look(ctx, func(m *gather.Machine) { has = m.ReadLogins(m.ReadHostConfig(m.Installed(v).ConfigFile())) })
-		if u := has.Clients.User(has.Clients.SuperUser); u.Name != "" {
-			out = append(out, &client.SASL{User: u.Name, Password: u.Password, Optional: true})
-		}
+	if v.Auth.IsSet() {
+		out = pr.loginOnHost(ctx, v)
 	}
 	if u, ok := v.Auth.User(v.Auth.SuperUser); ok {
 		v.Auth.Login = inventory.AuthLogin{User: u.Name}
@@ -190,6 +186,18 @@ func (pr *Prober) Logins(ctx context.Context, v inventory.Server, creds spec.Cre
 	previous := sasl.Previous()
 	sasl.PreviousPassword = "" // a session of this package has only one connection
 	return slices.DeleteFunc(append(out, sasl, previous), func(s *client.SASL) bool { return s == nil }), nil
+}
+
+// loginOnHost returns the login of the super user in the files of a server, or none.
+func (pr *Prober) loginOnHost(ctx context.Context, v inventory.Server) []*client.SASL {
+	var has authplan.Found
+	if m := pr.Hosts.ConnectedTo(v); m != nil { // without the files, the inventory's login is left
+		_ = m.Look(ctx, func(m *gather.Machine) { has = m.ReadLogins(m.ReadHostConfig(m.Installed(v).ConfigFile())) })
+	}
+	if u := has.Clients.User(has.Clients.SuperUser); u.Name != "" {
+		return []*client.SASL{{User: u.Name, Password: u.Password, Optional: true}}
+	}
+	return nil
 }
 
 // askTree returns a fact that read finds with a session, or why there is none.

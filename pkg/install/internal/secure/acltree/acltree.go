@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/zkctl/zkctl/internal/reservation"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
@@ -33,7 +34,7 @@ type Rule struct {
 // aclOf returns the ACL that the rule gives a znode. Everybody may read the servers' own znodes, as clients do to list quotas.
 func (r Rule) aclOf(znode string) []client.ACL {
 	public := func(a client.ACL) bool { return a.ID.Scheme == "world" && a.Perms&client.PermRead != 0 }
-	if own := znode == system || strings.HasPrefix(znode+"/", quotas+"/"); !own || slices.ContainsFunc(r.ACL, public) {
+	if own := znode == system || znode == reservation.Path || strings.HasPrefix(znode+"/", quotas+"/"); !own || slices.ContainsFunc(r.ACL, public) {
 		return r.ACL
 	}
 	return append(slices.Clone(r.ACL), client.ACL{Perms: client.PermRead, ID: client.ID{Scheme: "world", ID: "anyone"}})
