@@ -19,7 +19,7 @@ type Assessment struct {
 	fourletter.Ensemble
 
 	Findings []Finding // the most serious first, and of those the causes before their consequences
-	Remedies []string  // for the reasons that only findings give
+	Remedies []string  // for an interruption, and for the reasons that only findings give
 
 	Tolerates  int  // how many more voters may fail, whichever they are; -1 if the voters are unknown
 	LinksTried bool // the voters that serve have tried all quorum ports of each other; else Tolerates takes some for open
@@ -28,6 +28,7 @@ type Assessment struct {
 // Assess judges the facts.
 func Assess(f Facts) Assessment {
 	a := Assessment{Ensemble: f.roles(), Findings: Diagnose(f)}
+	a.Remedies = f.ifInterrupted(a)
 	for _, x := range a.Findings {
 		a.Verdict = max(a.Verdict, x.Severity.verdict())
 		if x.Severity != Warning && !f.inRoles(x) {
@@ -121,7 +122,7 @@ func Diagnose(f Facts) []Finding {
 		out[i] = x
 	}
 	slices.SortStableFunc(out, func(a, b Finding) int { return cmp.Compare(a.Severity.rank(), b.Severity.rank()) })
-	return out
+	return f.finishFirst(out)
 }
 
 // keepsDown reports whether a finding is among the causes for which an ensemble does not serve.

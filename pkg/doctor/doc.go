@@ -10,7 +10,8 @@
 //	finding.go    findings and their severity
 //	codes.go      the codes, and why each matters
 //	command.go    the commands that findings suggest, and whether they repair anything
-//	gate.go       inventories that commands refuse, missing data and unfinished runs; removes the commands that would be refused
+//	gate.go       inventories that commands refuse, and missing data; removes the commands that would be refused
+//	unfinished.go a command that was interrupted; removes the commands that would undo it
 //	faults.go     what the rules of the installer have found on the hosts
 //	down.go       why a server does not run
 //	ensemble.go   quorum, leaders and what servers report about themselves

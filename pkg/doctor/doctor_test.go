@@ -300,7 +300,7 @@ func TestFindings(t *testing.T) {
 			f.Gate = Gate{Refusal: "different ensembles", Mismatch: true, Remedy: "correct it", Pull: "zkctl inventory pull zk1"}
 		}, InventoryMismatch, "", "different ensembles", "zkctl inventory pull zk1"},
 		"unfinished": {func(f *Facts) {
-			f.Gate.Unfinished, f.Gate.InstallFinishes = "zkctl install by ann@desk (revision 2)", true
+			f.Gate.Unfinished, f.Gate.SameInventory = "zkctl install by ann@desk (revision 2)", true
 		}, RunUnfinished, "", "ann@desk (revision 2) has not finished", "zkctl install -i hosts.yaml"},
 		"logins": {func(f *Facts) { f.Gate.LoginsDiffer = []string{"the password of app"} }, LoginsDiffer, "", "app", "zkctl install -i hosts.yaml"},
 		"not mounted": {func(f *Facts) {

@@ -24,10 +24,11 @@ type Gate struct {
 
 	OtherHistory map[string]string // by server: its data have another history than the others', and a start would be refused
 
-	Unfinished      string // the last run, if it has not finished
-	InstallFinishes bool   // it was applying this inventory
-	RecoversFrom    string // the server whose data an unfinished recovery continues with
-	Recovered       string // a server with the data of a recovery, if others still have those that it gave up
+	Unfinished        string // the last run, if it has not finished
+	UnfinishedCommand string // its command line
+	SameInventory     bool   // it was applying this inventory
+	RecoversFrom      string // the server whose data an unfinished recovery continues with
+	Recovered         string // a server with the data of a recovery, if others still have those that it gave up
 
 	LoginsDiffer []string // one text for each user whose password is not the same on all servers
 }
@@ -122,25 +123,6 @@ func (f Facts) refuses(command string) bool {
 		return f.Gate.Missing[words[only+1]] != "" || f.Gate.OtherHistory[words[only+1]] != ""
 	}
 	return len(f.Gate.Missing)+len(f.Gate.OtherHistory) > 0
-}
-
-// unfinished: a command has begun to change the ensemble, and has not reached its end.
-func unfinished(f Facts) []Finding {
-	g, history := f.Gate, []string{"zkctl history " + f.Inventory + " -n 5"}
-	switch {
-	case g.RecoversFrom != "" && f.roles().Verdict != fourletter.Healthy:
-		return []Finding{{Code: RunUnfinished, Severity: Error, Commands: history,
-			What: "zkctl recover has not finished. It continues with the data of " + g.RecoversFrom + ", which may be the only copy",
-			Advice: "keep these data. If the lost hosts are back, see docs/disasters.md, Choose a history. " +
-				"Else finish the run: zkctl recover " + f.Inventory}}
-	case g.Unfinished == "":
-		return nil
-	}
-	found := Finding{Code: RunUnfinished, What: g.Unfinished + " has not finished", Advice: "unless that command still runs, run it again", Commands: history}
-	if install := "zkctl install " + f.Inventory; g.InstallFinishes && g.Refusal == "" && !f.adopted() && !f.refuses(install) {
-		found.Advice, found.Commands = "unless that command still runs, let install finish it", []string{install}
-	}
-	return []Finding{found}
 }
 
 // replaceable reports whether a server could copy the data of a quorum after it has set its own aside.

@@ -59,10 +59,11 @@ type Verdict struct {
 	// for that reason.
 	OtherHistory map[string]string
 
-	Unfinished      string // the last run, if it has not finished
-	InstallFinishes bool   // it was applying this inventory
-	RecoversFrom    string // the server whose data an unfinished recovery continues with
-	Recovered       string // a server with the data of a recovery, if others still have those that it gave up
+	Unfinished        string // the last run, if it has not finished
+	UnfinishedCommand string // its command line
+	SameInventory     bool   // it was applying this inventory
+	RecoversFrom      string // the server whose data an unfinished recovery continues with
+	Recovered         string // a server with the data of a recovery, if others still have those that it gave up
 
 	LoginsDiffer []string // one text for each user whose password is not the same on all servers
 
@@ -117,7 +118,10 @@ func judge(ctx context.Context, opts Options, examine bool) (v Verdict, err erro
 		}
 	}
 	if err == nil && !errors.Is(v.Refusal, ErrMismatch) {
-		err = s.hosts.Decide(ctx, func() { v.Unfinished, v.InstallFinishes, v.RecoversFrom = s.gate.FindUnfinished() })
+		err = s.hosts.Decide(ctx, func() {
+			u := s.gate.FindUnfinished()
+			v.Unfinished, v.UnfinishedCommand, v.SameInventory, v.RecoversFrom = u.Text, u.Command, u.SameInventory, u.RecoversFrom
+		})
 	}
 	if examine && err == nil && v.Refusal == nil && len(s.hosts.Reached()) > 0 {
 		v.Faults, err = s.examine(ctx)

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
@@ -333,6 +334,8 @@ type history struct {
 	events *spec.Sender
 	about  gather.HistoryEntry // the fields that all entries have in common
 	pages  map[*gather.Machine]*changelog.Page
+
+	interrupted atomic.Bool // an entry says so
 }
 
 // add adds an entry for a server, or for the machine.
@@ -355,6 +358,7 @@ func (h *history) Change(ctx context.Context, m *gather.Machine, host string, c 
 	}
 	if err != nil && ctx.Err() != nil {
 		e.Result = gather.HistoryInterrupted
+		h.interrupted.Store(true)
 	}
 	h.add(m, host, e)
 	_ = h.pages[m].Write(ctx, false) // the entries wait, and End reports an error
@@ -363,11 +367,15 @@ func (h *history) Change(ctx context.Context, m *gather.Machine, host string, c 
 // End records the end of the run, and why it failed on a machine. It warns if there are hosts on which not everything
 // could be recorded.
 func (h *history) End(ctx context.Context, failed func(*gather.Machine) string) {
+	waited := ctx.Err() != nil && !h.interrupted.Load() // it was interrupted between two changes
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changelog.Grace)
 	defer cancel()
 	_ = h.hosts.Each(ctx, slices.Collect(maps.Keys(h.pages)), func(ctx context.Context, m *gather.Machine) error { // a failure only warns
 		page := h.pages[m]
 		for _, v := range page.Servers() {
+			if waited && failed(m) != "" {
+				h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryInterrupted, Change: "finish the run", Error: failed(m)})
+			}
 			h.add(m, v.Name, gather.HistoryEntry{Result: gather.HistoryEnd, Error: failed(m)})
 		}
 		warning := "warning: the changes could not be recorded in " + changelog.File(m.Servers[0])

@@ -353,8 +353,34 @@ func (r recorder) observe(m *gather.Machine, v inventory.Server, old *record.Ser
 // PlanRecords adds a change for each machine whose record is behind, to a plan that has no other. Any other plan updates
 // the records as a part of its run.
 func (ex *Execution) PlanRecords(ctx context.Context, pl *plan.Plan) error {
+	if !pl.Empty() {
+		return nil
+	}
+	if err := ex.planRevision(ctx, pl); err != nil || !pl.Empty() {
+		return err
+	}
+	return ex.planEnd(ctx, pl)
+}
+
+// planEnd adds a change to an empty plan that repeats a run which was interrupted after its last change. The logs on the hosts then
+// have a run with an end, and zkctl doctor no longer asks for one.
+func (ex *Execution) planEnd(ctx context.Context, pl *plan.Plan) error {
+	if !ex.Opts.Lock || len(pl.Hosts()) == 0 || !pl.Job.Has(spec.ProgramStep) && !pl.Job.Has(spec.ConfigurationStep) {
+		return nil
+	}
+	var run gather.HistoryEntry
+	err := ex.Hosts.Decide(ctx, func() { run = ex.Gate.UnfinishedRun() })
+	if err == nil && run.Run != "" && gather.Operation(run.Command) == gather.Operation(ex.Opts.Command) {
+		pl.Records = true
+		pl.Hosts()[0].Changes = append(pl.Hosts()[0].Changes, plan.Change{Step: "record", What: "note that the interrupted run is complete",
+			Apply: func(context.Context, *gather.Machine) error { return nil }})
+	}
+	return err
+}
+
+func (ex *Execution) planRevision(ctx context.Context, pl *plan.Plan) error {
 	e := ex.ImpactOf(pl.Job)
-	if e == keeps || !pl.Empty() {
+	if e == keeps {
 		return nil
 	}
 	if e == Applies && (len(ex.Hosts.Only) > 0 || !ex.State.DescribesHosts()) { // the rest is for other servers, or for reconfig

@@ -66,8 +66,13 @@ func Line(e HistoryEntry) []byte {
 
 // isOf reports whether one of these commands has written the entry.
 func (e HistoryEntry) isOf(commands ...string) bool {
-	name, _, _ := strings.Cut(strings.TrimPrefix(e.Command, "zkctl "), " ")
-	return slices.Contains(commands, name)
+	return slices.Contains(commands, Operation(e.Command))
+}
+
+// Operation returns the name of the command in a command line of zkctl.
+func Operation(line string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(line, "zkctl "), " ")
+	return name
 }
 
 // ReadHistory returns the last entries of a server's changes.log, oldest first. Lines that are not complete, as after a
@@ -133,7 +138,7 @@ func RollbackOf(log []HistoryEntry, program string) (last HistoryEntry) {
 }
 
 // UnfinishedRun returns the first entry of the last run if that was killed or interrupted, and is one of those that take
-// several steps and make no revision. Otherwise it returns the zero entry.
+// several steps and need not make a revision. Otherwise it returns the zero entry.
 func UnfinishedRun(log []HistoryEntry) (last HistoryEntry) {
 	for _, e := range log {
 		if e.Result == HistoryBegin && !e.isOf("purge", "server") && e.Time.After(last.Time) {
@@ -141,9 +146,11 @@ func UnfinishedRun(log []HistoryEntry) (last HistoryEntry) {
 		}
 	}
 	has := func(result string) bool {
-		return slices.ContainsFunc(log, func(e HistoryEntry) bool { return e.Run == last.Run && e.Result == result })
+		return slices.ContainsFunc(log, func(e HistoryEntry) bool {
+			return e.Run == last.Run && e.Result == result && !e.Time.Before(last.Time) // a run may have several parts
+		})
 	}
-	if !last.isOf("restore", "upgrade", "rollback", "restart", "tls") || has(HistoryEnd) && !has(HistoryInterrupted) {
+	if !last.isOf("restore", "upgrade", "rollback", "restart", "tls", "install", "replace") || has(HistoryEnd) && !has(HistoryInterrupted) {
 		return HistoryEntry{}
 	}
 	return last

@@ -15,8 +15,10 @@ func TestUnfinishedRun(t *testing.T) {
 		"a restart begin,a restart interrupted,a restart end": "zkctl restart",
 		"a restore begin,b purge begin,b purge end":           "zkctl restore",
 		"a restore begin,b restore begin,b restore end":       "",
-		"a tls begin":  "zkctl tls",
-		"a stop begin": "",
+		"a restart begin,a restart end,a restart begin":       "zkctl restart",
+		"a replace begin": "zkctl replace",
+		"a tls begin":     "zkctl tls",
+		"a stop begin":    "",
 	} {
 		var entries []HistoryEntry
 		for i, line := range strings.Split(log, ",") {

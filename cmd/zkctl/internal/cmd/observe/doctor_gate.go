@@ -52,7 +52,8 @@ func (o *doctorOptions) examineHosts(ctx context.Context, targets []target.Targe
 		}
 	}
 	g := doctor.Gate{Err: err, Pull: "zkctl inventory pull " + v.Source, Missing: v.Missing, OtherHistory: v.OtherHistory,
-		Unfinished: v.Unfinished, InstallFinishes: v.InstallFinishes, RecoversFrom: v.RecoversFrom, Recovered: v.Recovered, LoginsDiffer: v.LoginsDiffer}
+		Unfinished: v.Unfinished, UnfinishedCommand: v.UnfinishedCommand, SameInventory: v.SameInventory,
+		RecoversFrom: v.RecoversFrom, Recovered: v.Recovered, LoginsDiffer: v.LoginsDiffer}
 	if v.Refusal != nil {
 		g.Refusal = strings.ReplaceAll(v.Refusal.Error(), "\n", ". ")
 		g.Mismatch, g.Remedy = errors.Is(v.Refusal, install.ErrMismatch), problem.Remedy(v.Refusal)

@@ -166,30 +166,37 @@ func (ad *Admission) readInstallations(m *gather.Machine) []gate.Installation {
 	return found
 }
 
-// FindUnfinished finds the runs that have left their marks on the hosts: see the fields of [install.Verdict].
-func (ad *Admission) FindUnfinished() (unfinished string, installFinishes bool, recoversFrom string) {
-	recovers := false
-	if all := ad.Identity.Revisions; len(all) > 0 && !all[len(all)-1].Done {
-		last := all[len(all)-1]
-		same := ad.isInventory(last)
-		command := strings.TrimPrefix(last.Command, "zkctl ")
-		unfinished = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number)
-		installFinishes, recovers = same && !strings.HasPrefix(command, "migrate"), !same && strings.HasPrefix(command, "recover")
+// Unfinished describes a run that has not reached its end: see the fields of [install.Verdict].
+type Unfinished struct {
+	Text, Command, RecoversFrom string
+	SameInventory               bool
+}
+
+// FindUnfinished finds the run that has left its marks on the hosts.
+func (ad *Admission) FindUnfinished() (u Unfinished) {
+	last := lists.Last(ad.Identity.Revisions, func(record.Revision) bool { return true })
+	revises := last.Number > 0 && !last.Done
+	if revises {
+		u.Text, u.Command = fmt.Sprintf("%q by %s (revision %d)", last.Command, last.Author, last.Number), last.Command
+	} else if run := ad.UnfinishedRun(); run.Run != "" {
+		u.Text, u.Command = fmt.Sprintf("%q by %s@%s", run.Command, run.User, run.From), run.Command
 	}
-	var log []gather.HistoryEntry
+	u.SameInventory = u.Text != "" && last.Number > 0 && ad.isInventory(last)
+	recovers := revises && !u.SameInventory && strings.HasPrefix(last.Command, "zkctl recover")
 	for _, m := range ad.Hosts.Reached() {
 		for _, v := range m.Servers {
-			log = append(log, m.RecentChanges(v)...)
 			marked := m.AnyExists(recovery.SourceMark(m.Installed(v)))
 			if marked || recovers && len(m.Own[v.Name]) > 0 && len(m.Own[v.Name][0].Members) <= 1 {
-				recoversFrom = v.Name
+				u.RecoversFrom = v.Name
 			}
 		}
 	}
-	if run := gather.UnfinishedRun(log); run.Run != "" && unfinished == "" {
-		unfinished = fmt.Sprintf("%q by %s@%s", run.Command, run.User, run.From)
-	}
-	return unfinished, installFinishes, recoversFrom
+	return u
+}
+
+// UnfinishedRun is [gather.UnfinishedRun] for the logs of all hosts that were reached.
+func (ad *Admission) UnfinishedRun() gather.HistoryEntry {
+	return gather.UnfinishedRun(lists.Flat(ad.Hosts.Reached(), func(m *gather.Machine) []gather.HistoryEntry { return lists.Flat(m.Servers, m.RecentChanges) }))
 }
 
 // MissingData describes the servers whose file system is missing. If no server has data, it describes all that had some.

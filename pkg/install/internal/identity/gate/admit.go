@@ -100,7 +100,7 @@ func (id *Identity) checkUndone(undone []record.Undo) error {
 		}
 		do := id.pull() + " prints the current one; to undo the change on purpose, add --revert"
 		if !r.Done {
-			do = fmt.Sprintf("that run did not finish: %s --revision %d prints its inventory; to undo it, add --revert", id.pull(), r.Number)
+			do = fmt.Sprintf("that run did not finish, so repeat it first: %q. %s --revision %d prints its inventory; to undo it, add --revert", r.Command, id.pull(), r.Number)
 		}
 		return &problem.Problem{Do: do,
 			Err: fmt.Errorf("%w: it would undo a change of %s that %s made %s (revision %d)", ErrOutdated, strings.Join(topics, " and "), r.Author, when, r.Number)}

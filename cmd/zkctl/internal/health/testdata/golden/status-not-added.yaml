@@ -3,7 +3,8 @@ connect: 10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181,10.0.0.4:2181
 conditions: []
 verdict: healthy
 reasons: []
-try: []
+try:
+  - if a command that changes the hosts was interrupted, repeat it first; doctor names it
 notes:
   - 'zk4 has no vote: the ensemble''s member list does not name it; zkctl reconfig adds it (zkctl install, where reconfigEnabled is not set)'
 leader: zk2
