@@ -2,13 +2,12 @@ package apache
 
 import "fmt"
 
-// LostWrites returns a warning if the transaction log of a running server may have a gap, or "". counter returns a value from
+// LostWrites says why the transaction log of a running server may have a gap, or returns "". counter returns a value from
 // the server's answer to mntr. After a failed write, the server can go on serving from memory, until a restart loses the writes.
 func LostWrites(server string, counter func(key string) (int64, bool)) string {
 	failures, _ := counter("unrecoverable_error_count")
 	if failures <= 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s may lack writes on its disk: its unrecoverable_error_count is %d; before you restart it, "+
-		"check its files as disk-full in docs/reference/findings.md says", server, failures)
+	return fmt.Sprintf("%s may lack writes on its disk: its unrecoverable_error_count is %d", server, failures)
 }

@@ -87,7 +87,7 @@ func (f Facts) start(s Server) string {
 // before its files change, because systemd starts it again every few seconds.
 func (f Facts) stop(s Server) string {
 	switch {
-	case f.operated(s):
+	case f.operated(s) && s.lostWrites() == "": // else zkctl refuses
 		return "zkctl stop " + f.Inventory + " --only " + s.Name
 	case s.Host != nil && s.Host.Unit.Name != "":
 		return s.on("systemctl stop %s", s.Host.Unit.Name)

@@ -211,6 +211,14 @@ func compareDigests(a, b fourletter.HashAnswer) (at fourletter.Zxid, same bool) 
 	return 0, false
 }
 
+// lostWrites is [apache.LostWrites] for a server of Apache ZooKeeper.
+func (s Server) lostWrites() string {
+	if s.ours() {
+		return ""
+	}
+	return apache.LostWrites(s.Name, s.Status.Mntr.Int)
+}
+
 // TreeNotes names the servers of Apache ZooKeeper whose counters say that their data may be wrong. These are not findings,
 // because both counters also have false alarms.
 func (f Facts) TreeNotes() (notes []string) {
@@ -220,8 +228,8 @@ func (f Facts) TreeNotes() (notes []string) {
 		if at, _ := compareDigests(s.Digests, leader.Digests); leader.Name != "" && at == 0 && n > 0 && !s.ours() {
 			notes = append(notes, fmt.Sprintf("%s may have another tree: its digest_mismatches_count is %d; to compare the trees, zkctl needs hash in 4lw.commands.whitelist and 128 writes", s.Name, n))
 		}
-		if note := apache.LostWrites(s.Name, s.Status.Mntr.Int); note != "" && !s.ours() {
-			notes = append(notes, note)
+		if note := s.lostWrites(); note != "" {
+			notes = append(notes, note+"; see disk-full in docs/reference/findings.md")
 		}
 	}
 	return notes

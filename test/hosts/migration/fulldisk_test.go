@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"regexp"
 	"slices"
 	"testing"
 
@@ -11,8 +12,8 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// After its disk was full, an Apache follower serves again from memory. A plan that ends its process must warn.
-func TestPlanWarnsOfLostWrites(t *testing.T) {
+// After its disk was full, an Apache follower serves again from memory. A plan that ends its process is refused, with steps that work.
+func TestPlanRefusesLostWrites(t *testing.T) {
 	sample.Long(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian}, ":")
 	j.sh("zkctl adopt --accept-new-host-keys h1 >hosts.yaml")
@@ -32,8 +33,18 @@ systemctl start zookeeper`)
 	testutil.Must(t, full.FreeDisk(t.Context(), "/var/lib/zookeeper"))
 	j.WaitServing(t)
 
-	for _, command := range []string{"status", "restart --dry-run", "stop --dry-run", "restart --dry-run --run true"} {
-		j.expect(0, command, full.Name+warning)
+	j.expect(0, "status", full.Name+warning)
+	for _, command := range []string{"restart --yes", "stop --yes", "restart --yes --run true", "migrate --yes"} {
+		j.expect(1, command, full.Name+warning)
 	}
 	testutil.Lacks(t, j.sh("zkctl restart --dry-run --only "+leader.Name), warning)
+
+	refusal := j.Expect(t, 1, "zkctl restart --yes -i "+inventory).All()
+	steps := regexp.MustCompile(`data: (ssh .*); then (zkctl start .*)`).FindStringSubmatch(refusal)
+	if steps == nil {
+		t.Fatalf("no steps in %s", refusal)
+	}
+	j.sh(steps[1])
+	j.sh(steps[2])
+	testutil.Lacks(t, j.sh("zkctl restart --dry-run"), warning)
 }

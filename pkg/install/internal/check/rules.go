@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/zkctl/zkctl/internal/advice"
-	"github.com/zkctl/zkctl/internal/apache"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/majority"
@@ -101,22 +100,6 @@ func (j judge) risks() error {
 	p.Outage = outageOf(es.Servers, *p)
 	briefly := func(server string) bool { return p.Restarts(server) && (!visits || p.Outage == "") }
 	p.Notes = slices.Concat(risk.Risks(servers, briefly, slices.ContainsFunc(j.Hosts.Servers, spec.Reconfigures)), sharingNotes(j.Gate, *p))
-	return nil
-}
-
-// lostWrites warns before the plan stops an Apache server whose files may lack writes that it has in memory.
-func (j judge) lostWrites() error {
-	for i, v := range j.Hosts.Servers {
-		stops := slices.ContainsFunc(j.plan.Hosts(), func(h plan.HostPlan) bool { return slices.Contains(h.Stops, v.Name) })
-		if !j.State.Found[v.Name].Apache || !stops && !j.plan.Restarts(v.Name) {
-			continue
-		}
-		if statuses := j.Prober.StatusesNow(); statuses != nil {
-			if note := apache.LostWrites(v.Name, statuses[i].Mntr.Int); note != "" {
-				j.plan.Notes = append(j.plan.Notes, note)
-			}
-		}
-	}
 	return nil
 }
 

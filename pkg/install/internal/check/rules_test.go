@@ -147,6 +147,8 @@ func unrecoverable(count string, isApache bool) func(*world) {
 	return func(w *world) {
 		w.State.Found["zk2"], w.statuses = gather.Server{Runs: true, Apache: isApache}, make([]fourletter.Status, 3)
 		w.statuses[1].Mntr.Pairs = []fourletter.Pair{{Key: "unrecoverable_error_count", Value: count}}
+		w.statuses[0].State, w.statuses[2].State = fourletter.Serving, fourletter.Serving
+		w.Hosts.Servers[1].Apache = inventory.Apache{Unit: "zookeeper.service", DataDir: "/zk/data", DataLogDir: "/zk/log"}
 	}
 }
 
@@ -218,8 +220,14 @@ var tables = map[string][]row{
 	},
 	"lostWrites": {
 		when("no error", "", unrecoverable("0", true)),
-		when("a restart", "zk2 may lack writes", unrecoverable("1", true)),
-		when("a stop", "zk2 may lack writes", unrecoverable("1", true), noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2"} }),
+		when("a restart", "refused because acknowledged data could be lost: zk2 may lack writes", unrecoverable("1", true)),
+		when("a stop", "could be lost: zk2 may lack writes", unrecoverable("1", true), noRestart, func(w *world) { w.plan.Hosts()[1].Stops = []string{"zk2"} }),
+		when("the steps", "systemctl stop zookeeper.service && ", unrecoverable("1", true)),
+		when("the log goes too", "mv /zk/log/version-2 /zk/log/version-2.gap-", unrecoverable("1", true)),
+		when("another is down", "first make zk3 serve", unrecoverable("1", true), func(w *world) { w.statuses[2].State = fourletter.Unreachable }),
+		when("the only voter", "zkctl znode export", unrecoverable("1", true), func(w *world) {
+			w.Hosts.Servers[0].Role, w.Hosts.Servers[2].Role = inventory.Observer, inventory.Observer
+		}),
 		when("it keeps running", "", unrecoverable("1", true), noRestart),
 		when("zkctl's server", "", unrecoverable("1", false)),
 	},
