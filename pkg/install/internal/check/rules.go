@@ -45,13 +45,15 @@ func rules() []func(judge) error {
 		judge.logout,
 		judge.commands,
 		judge.history,
-		judge.quorum, // restart --at-once
+		judge.emptied, // --start-empty
+		judge.quorum,  // restart --at-once
 		judge.forming,
 		judge.links,     // restart --at-once
 		judge.outsiders, // --allow-lockout
 		judge.clients,   // --allow-lockout
 		judge.znodes,    // --allow-lockout
 		judge.older,     // --allow-lockout
+		judge.quotas,
 		judge.connections,
 	}
 }
