@@ -347,9 +347,6 @@ func (i *inspector) backupSchedule(v inventory.Server) {
 
 // otherPurge returns the name of a purge on the host of a server that does not know purge.keepFor, or "".
 func otherPurge(m *gather.Machine, v inventory.Server) string {
-	if hours, set := v.Config.Get("autopurge.purgeInterval"); set && hours != "0" {
-		return "autopurge.purgeInterval"
-	}
 	var in discover.Installation
 	if !v.IsApache() || m.Try(func() { in = m.StoppedApache(v) }) != nil {
 		return "" // the plan reports an error
