@@ -1,9 +1,12 @@
 package smalldisk
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -120,6 +123,38 @@ func TestFollowerReceivesLargerTree(t *testing.T) {
 	e.WaitServing(1)
 	l.overwrite(t, c, 32*mib)
 	l.survives(t, e)
+}
+
+// With so little room, nearly every kill meets a snapshot, a removal or a waiting write.
+func TestKillsWhileMakingRoom(t *testing.T) {
+	e := start(t, nil, oneDisk(t, "tmpfs", 16*mib), oneDisk(t, "tmpfs", 16*mib), oneDisk(t, "tmpfs", 16*mib))
+	l := newLoad(t, open(t, e.Addr(1)), 6*mib, large, 1)
+	for round := range 8 {
+		c := open(t, e.Addr(1+round%3))
+		ctx, cancel := context.WithCancel(t.Context())
+		var writes atomic.Int64
+		var wg sync.WaitGroup
+		for group := range l.versions {
+			wg.Go(func() {
+				for st, err := c.Stat(ctx, l.path(group, 0)); err == nil; st, err = c.Set(ctx, l.path(group, 0), l.value, client.AnyVersion) {
+					if st.Version < l.versions[group] {
+						t.Errorf("round %d: %s has version %d, after %d", round, l.path(group, 0), st.Version, l.versions[group])
+					}
+					l.versions[group] = st.Version
+					writes.Add(1)
+				}
+			})
+		}
+		ensemble.Eventually(t, "writes", func() bool { return writes.Load() > int64(15+round) })
+		e.KillAll()
+		cancel()
+		wg.Wait()
+		e.RestartAll()
+		e.WaitAll()
+	}
+	for sid := 1; sid <= e.Len(); sid++ {
+		testutil.Lacks(t, e.Log(sid), "no space left")
+	}
 }
 
 // One host's trouble must not make the ensemble refuse writes.
