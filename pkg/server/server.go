@@ -242,7 +242,7 @@ func (s *Server) storageOptions() storage.Options {
 		DataDir: c.DataDir, LogDir: c.DataLogDir,
 		NoAutoCreate: !c.DBAutocreate, Member: c.Distributed(), NoMakeDirs: !c.DatadirAutocreate,
 		PreAllocKB: c.PreAllocSize, ForceSync: c.ForceSync, FsyncWarn: c.FsyncWarningThreshold, CheckEvery: c.TickTime,
-		TrustEmpty: c.SnapshotTrustEmpty, MaxRecord: maxTxn(c), WindowCount: c.CommitLogCount, WindowBytes: int64(windowBytes(c)),
+		TrustEmpty: c.SnapshotTrustEmpty, MaxRecord: maxTxn(c), WindowCount: c.CommitLogCount, WindowBytes: int64(s.memory.buffers.window),
 		Compression: storage.Compression(c.SnapshotCompression),
 		Tree:        tree.Options{ExtendedTypes: c.ExtendedTypesEnabled, Emulate353TTL: c.Emulate353TTLNodes},
 		Logger:      s.log, Metrics: s.metrics,
@@ -294,12 +294,12 @@ func (s *Server) run(ctx context.Context) error {
 // checkRecovered returns an error if the server must not continue with the recovered state.
 func (s *Server) checkRecovered(r *storage.Recovered) error {
 	if r.LastZxid < 0 {
-		return fmt.Errorf("%s is empty and db.autocreate=false: for a new ensemble make the file %s, to rejoin one restore the data",
+		return fmt.Errorf("%s has no data, and db.autocreate=false: mount its disk, or restore a backup; to begin without data, run zkctl install --start-empty, or create the file %s",
 			s.cfg.DataDir, filepath.Join(s.cfg.DataDir, "initialize"))
 	}
 	switch {
 	case s.cfg.Distributed() && r.EpochsErr == nil && r.Rejoin && r.Empty:
-		s.log.Warn("this server has no data: it has no vote until it has copied the state from a leader, or until all voters are found to be empty")
+		s.log.Warn("this server has no data: it has no vote until it has copied the state from a leader", "may found an ensemble", s.cfg.DBAutocreate)
 	case s.cfg.Distributed() && r.EpochsErr == nil && r.Rejoin:
 		s.log.Warn("this server's history was set aside: it has no vote until it has copied the state from a leader that the others elected")
 	case s.cfg.Distributed():
@@ -495,15 +495,6 @@ func (s *Server) watchFailure(ctx context.Context) error {
 	}
 }
 
-// windowBytes limits the size of the committed transactions that are kept for slow
-// learners, in addition to their number: 500 of the largest ones would need half a
-// gigabyte.
-func windowBytes(c *config.Config) int { return max(32<<20, 4*c.JuteMaxBuffer) }
-
-// requestMemory returns the memory for large requests. The outstanding proposals may have half as
-// many bytes, and the queue of a learner twice as many.
-func requestMemory(c *config.Config) int64 { return max(64<<20, 4*int64(c.JuteMaxBuffer)) }
-
 // maxTxn returns the length of the longest transaction that an Apache server with these settings
 // reads (BinaryInputArchive.java, checkLength).
 func maxTxn(c *config.Config) int {
@@ -535,7 +526,7 @@ func (s *Server) pipelineConfig() pipeline.Config {
 
 		MultiReadMaxOps: c.MultiReadMaxOps, MultiReadMaxResponseBytes: c.MultiReadMaxResponseBytes,
 
-		RequestMemory:  requestMemory(c),
+		RequestMemory:  s.memory.buffers.requests,
 		MaxTxn:         maxTxn(c),
 		Tuning:         tuning.FromEnvironment(s.log),
 		MaxBuffer:      c.JuteMaxBuffer,
