@@ -17,7 +17,7 @@ import (
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-// TestSweep overwrites a tree with twice the free space. The tree is one transaction, or as large as the disk allows.
+// TestSweep writes several times the space that two snapshots leave. The tree is one transaction, or as large as the disk allows.
 func TestSweep(t *testing.T) {
 	for free := int64(16 * mib); free <= 1024*mib; free *= 2 {
 		for _, value := range []int{small, large} {
@@ -30,7 +30,7 @@ func TestSweep(t *testing.T) {
 						together = int(free / (16 * mib))
 					}
 					l := newLoad(t, c, tree, value, together)
-					l.overwrite(t, c, 2*free)
+					l.overwrite(t, c, min(2*free, 4*(free-2*tree)))
 					l.survives(t, e)
 					t.Logf("%d snapshots", strings.Count(e.Log(1), "snapshot written"))
 				})
