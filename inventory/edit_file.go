@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"gopkg.in/yaml.v3"
+
+	"github.com/zkctl/zkctl/internal/input"
 )
 
 // An Edit is a planned change of one host in the files of an inventory.
@@ -27,8 +29,8 @@ func NewEdit(paths []string, name string, change func(Source) ([]byte, error)) (
 	e := &Edit{change: change}
 	var found []string
 	for _, path := range paths {
-		if path == Stdin {
-			return nil, fmt.Errorf("the inventory comes from standard input, which cannot be changed; name a file with -i")
+		if input.IsPipe(path) {
+			return nil, fmt.Errorf("the inventory comes from %s, which cannot be changed; name a file with -i", input.Name(path))
 		}
 		src, err := readSource(Options{}, path)
 		if err != nil {

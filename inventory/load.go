@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"reflect"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 )
 
@@ -33,7 +33,7 @@ type Source struct {
 }
 
 // Load reads the inventory files at paths, in order, and parses them like [Parse]. The path "-" is standard input.
-// Relative paths in it start from the working directory.
+// Relative paths in it, and in a pipe such as /dev/fd/63, start from the working directory.
 func Load(opts Options, paths ...string) (*Inventory, error) {
 	sources := make([]Source, 0, len(paths))
 	for _, path := range paths {
@@ -47,26 +47,31 @@ func Load(opts Options, paths ...string) (*Inventory, error) {
 }
 
 func readSource(opts Options, path string) (Source, error) {
+	s := Source{Name: path, Dir: filepath.Dir(path)}
+	if input.IsNameless(path) {
+		s.Dir = "."
+	}
+	var err error
+	if s.Dir, err = filepath.Abs(s.Dir); err != nil {
+		return Source{}, fmt.Errorf("inventory %s: %w", path, err)
+	}
 	if path == Stdin {
 		if opts.Stdin == nil {
 			return Source{}, fmt.Errorf("inventory: standard input cannot be read here; name a file instead of -")
 		}
-		dir, err := filepath.Abs(".")
+		r, err := input.Inventory.From(opts.Stdin)
 		if err != nil {
-			return Source{}, fmt.Errorf("inventory: working directory: %w", err)
+			return Source{}, err
 		}
-		return readAll(Source{Name: "<stdin>", Dir: dir}, opts.Stdin)
+		s.Name = "<stdin>"
+		return readAll(s, r)
 	}
-	abs, err := filepath.Abs(path)
-	if err != nil {
-		return Source{}, fmt.Errorf("inventory %s: %w", path, err)
-	}
-	f, err := os.Open(path)
+	f, err := input.Inventory.Open(path)
 	if err != nil {
 		return Source{}, fmt.Errorf("inventory: %w", err)
 	}
-	defer f.Close()
-	return readAll(Source{Name: path, Dir: filepath.Dir(abs)}, f)
+	defer func() { _ = f.Close() }() // it is only read
+	return readAll(s, f)
 }
 
 func readAll(s Source, r io.Reader) (Source, error) {

@@ -15,6 +15,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/limit"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/secret"
@@ -109,15 +110,10 @@ func (s Secret) Read(ctx context.Context) (string, error) {
 func (s Secret) fetch(ctx context.Context) (raw []byte, keep bool, err error) {
 	switch {
 	case s.File != "":
-		f, err := os.Open(s.File)
-		if err != nil {
+		if raw, err = input.Password.Read(s.File, maxSecret); err != nil {
 			return nil, false, fmt.Errorf("read a password: %w", err)
 		}
-		defer f.Close()
-		if raw, err = limit.Read(s.File, f, maxSecret); err != nil {
-			return nil, false, fmt.Errorf("read a password: %w", err)
-		}
-		info, err := f.Stat()
+		info, err := os.Stat(s.File)
 		return raw, err != nil || !info.Mode().IsRegular(), nil
 	case s.Env != "":
 		value, set := secret.LookupEnv(s.Env)

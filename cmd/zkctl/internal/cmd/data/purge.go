@@ -22,6 +22,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/humanize"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/trial"
 	"github.com/zkctl/zkctl/internal/wire/reach"
@@ -194,6 +195,9 @@ func checkAge(_ *cli.Context, d time.Duration) error {
 // here purges the directories of one zoo.cfg on this machine.
 func (o *purgeOptions) here(ctx context.Context) error {
 	if err := cmdutil.NeedsLinux("zkctl purge --config", "purge the hosts of an inventory with -i"); err != nil { // only Linux tells which files are open
+		return err
+	}
+	if err := input.NeedFile(o.config, "the settings of the purge are found by the name of zoo.cfg"); err != nil {
 		return err
 	}
 	path, err := filepath.Abs(o.config)

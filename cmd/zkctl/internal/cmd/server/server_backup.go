@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/target"
 	"github.com/zkctl/zkctl/cmd/zkctl/internal/ui"
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/input"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/trial"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
@@ -79,6 +80,9 @@ func scheduledBackup(zooCfg string) func() *fourletter.Backup {
 }
 
 func newBackupRun(env cmdutil.Environment, file string) (*backupRun, error) {
+	if err := input.NeedFile(file, "the job runs as the owner of its file"); err != nil {
+		return nil, err
+	}
 	file, err := filepath.Abs(file)
 	if err != nil {
 		return nil, err

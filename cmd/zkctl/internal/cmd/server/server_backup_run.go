@@ -100,9 +100,6 @@ func (r *backupRun) write(ctx context.Context, patience time.Duration) (file str
 	if err != nil {
 		return "", m, err
 	}
-	if made.Mismatches > 0 {
-		r.say("warning: after %d transactions the digest of the data differed from the one in the log; zkctl txnlog verify shows more", made.Mismatches)
-	}
 	debug.FreeOSMemory() // Write loads the tree again
 	return backup.Write(ctx, r.job.Dir, made.File, m)
 }
