@@ -36,6 +36,9 @@ func TestNothingStopsForBadInput(t *testing.T) {
 	w.run(t, 1, "cp whole changing; mkfifo fifo; (exec >fifo; truncate -s 100 changing; cat hosts.yaml) & zkctl restore changing --yes -i fifo",
 		"has changed since it was checked", "the servers still run")
 
+	w.run(t, 1, "cp shop/conf/zoo.cfg good.cfg; echo tickTime=abc >>shop/conf/zoo.cfg; zkctl restore whole --yes -i hosts.yaml", "tickTime", "the servers still run")
+	w.run(t, 0, "cp good.cfg shop/conf/zoo.cfg")
+
 	// The host cannot load its copy.
 	testutil.WriteFile(t, w.path("broken/env"), "#!/bin/sh\ncase \"$*\" in *'backup verify'*) echo out of memory >&2; exit 1;; esac; exec /usr/bin/env \"$@\"\n", 0o700)
 	w.run(t, 1, "PATH=$PWD/broken:$PATH zkctl restore whole --yes -i hosts.yaml", "load the backup on zk1", "the servers still run")

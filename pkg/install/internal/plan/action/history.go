@@ -80,11 +80,15 @@ func (n *NewHistory) program(ctx context.Context, m *gather.Machine, v inventory
 	return file, nil
 }
 
-// Prepare brings the program. It comes before the servers stop, because it may fail or take long.
+// Prepare brings the program, and lets it read zoo.cfg. It comes before the servers stop, because it may fail or take long.
 func (n *NewHistory) Prepare(v inventory.Server) Action {
 	return func(ctx context.Context, m *gather.Machine) error {
-		_, err := n.program(ctx, m, v)
-		return err
+		program, err := n.program(ctx, m, v)
+		if err != nil {
+			return err
+		}
+		_, err = m.Host.Run(ctx, transport.Command{Argv: m.As(v, []string{program, "server", "config", v.ConfigFile()}), Dir: "/", Reads: true})
+		return m.Zkctl(v).Failed("read the settings of", err)
 	}
 }
 
