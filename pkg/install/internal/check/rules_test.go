@@ -54,6 +54,7 @@ type world struct {
 	report   readiness.Report // of the files of zk2
 	stale    []string         // servers that use an invalid certificate
 	stranded []string         // znodes that need the former logins
+	reached  []string         // subtrees at their hard quota
 	logout   hostfact.Logout  // of every host
 	full     string           // the server whose disk is full
 	closed   []string         // servers whose quorum port no other one reaches
@@ -121,7 +122,9 @@ func killsAtLogout(w *world) {
 
 func installs(w *world) { w.plan.Job.Steps = []spec.Step{spec.DirectoriesStep, spec.ConfigurationStep} }
 
-func movesToTmp(w *world) { w.Hosts.All[1].Servers[0].Paths.DataDir = "/tmp/zk" }
+func movesToTmp(w *world) {
+	w.Hosts.Servers[1].Paths.DataDir, w.Hosts.All[1].Servers[0].Paths.DataDir = "/tmp/zk", "/tmp/zk"
+}
 
 func withUnit(w *world) { w.Hosts.All[1].Servers[0].Service.Manager = inventory.ManagerSystemd }
 
@@ -240,6 +243,19 @@ var tables = map[string][]row{
 		when("a rescue", "", unmounted, does(spec.RescueStep)),
 		when("a new disk", "", unmounted, func(w *world) { w.plan.Job.NewDisks = []string{"zk2"} }),
 		when("with --start-empty", "", unmounted, func(w *world) { w.Opts.StartEmpty = true }),
+	},
+	"emptied": {
+		when("the servers have data", "", does(spec.StepStart), noRestart),
+		when("all run without data", "acknowledged data could be lost", does(spec.StepStart), noRestart, func(w *world) {
+			for i := range w.State.Servers {
+				s := &w.State.Servers[i]
+				s.Serves, s.Data, s.Started = false, safety.None, true
+			}
+		}),
+	},
+	"quotas": {
+		when("no limit is reached", "", installs),
+		when("one is", "writes below /app would be refused", installs, func(w *world) { w.reached = []string{"/app"} }),
 	},
 	"lasting": {
 		when("a disk", "", installs),
@@ -470,6 +486,7 @@ func known[T any](fact T) func(context.Context) (T, error) {
 // giveFacts answers the questions that the rules ask of hosts and servers.
 func (w *world) giveFacts() {
 	gather.AskFleet(w.Hosts, "stranded", known(w.stranded))
+	gather.AskFleet(w.Hosts, "quotas", known(w.reached))
 	gather.AskFleet(w.Hosts, "locked out", known(struct{}{})) // nobody
 	gather.AskFleet(w.Hosts, "statuses", known(w.statuses))
 	var reach gather.Reach
