@@ -82,7 +82,7 @@ func (b *Book) Reserve(ctx context.Context, statuses []fourletter.Status, server
 		b.others = lists.Filter(b.others, func(r reservation.Reservation) bool { return r.Until.After(time.Now()) })
 		decide()
 	}
-	if err != nil && ctx.Err() == nil && !b.warned && time.Since(b.refused) >= askEvery {
+	if err != nil && len(b.ask) > 0 && ctx.Err() == nil && !b.warned && time.Since(b.refused) >= askEvery {
 		b.warned = true
 		b.Prober.Events.Note(spec.PhaseStart, "", "warning: let no other tool stop a server now, because the reservations cannot be used: "+err.Error())
 	}
