@@ -25,7 +25,7 @@ func dates() map[string][]string {
 		"pkg/server/session": nil,
 		"pkg/server/quorum":  {"observeAge"}, // metrics compare with the time in transactions
 		"pkg/server/front":   nil,
-		"pkg/server/storage": nil,
+		"pkg/server/storage": {"Stretches"}, // the date of a snapshot
 		"pkg/server/pipeline": {
 			"New",             // the first part of session ids
 			"newPreparer",     // the time in transactions, like in Apache's server
