@@ -1,7 +1,6 @@
 package service
 
 import (
-	"context"
 	"fmt"
 	"path"
 	"slices"
@@ -132,10 +131,7 @@ func leaveBackupDir(p *ops.Planner, v inventory.Server) action.Action {
 	if slices.ContainsFunc(p.Machine.List(dir), func(e transport.FileInfo) bool { return strings.HasSuffix(e.Name, ".tar.gz") }) {
 		p.Note(v.Name, "the backups in "+dir+" are kept")
 	}
-	return func(ctx context.Context, m *gather.Machine) error {
-		_ = m.RemoveEmpty(ctx, dir) // it may be read-only, or a link
-		return nil
-	}
+	return action.Tidy(dir)
 }
 
 func backupRecord(p *ops.Planner, v inventory.Server) string {

@@ -119,6 +119,14 @@ func RemoveEmpty(dir string) Action {
 	return func(ctx context.Context, m *gather.Machine) error { return m.RemoveEmpty(ctx, dir) }
 }
 
+// Tidy is [RemoveEmpty] for a directory that may as well stay, as when it is read-only or a link.
+func Tidy(dir string) Action {
+	return func(ctx context.Context, m *gather.Machine) error {
+		_ = m.RemoveEmpty(ctx, dir)
+		return nil
+	}
+}
+
 // Clear removes the entries of dir for which ours is true. Then it removes dir and the server's base directory if they
 // are empty.
 func Clear(v inventory.Server, dir string, ours func(name string) bool) Action {
