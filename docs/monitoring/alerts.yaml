@@ -297,7 +297,7 @@ groups:
         annotations:
           runbook_url: https://github.com/zkctl/zkctl/blob/main/docs/reference/findings.md#memory-full
           summary: "{{ or $labels.ensemble $labels.job }}: {{ $labels.instance }} is at its memory limit: writes that add to the tree are refused"
-          description: "Reads and deletions work. Delete znodes, or raise memoryLimitInMb. zkctl status says more."
+          description: "Reads and deletions work. Delete znodes, or give the servers more memory. zkctl status says more."
 
       - alert: ZooKeeperConnectionsFull
         expr: condition_connections_full{job="zookeeper"} > 0
