@@ -103,19 +103,27 @@ func (f *filler) overwrite() {
 	f.change(func(path string) client.Op { return client.SetOp(path, data, client.AnyVersion) })
 }
 
-// start starts servers of which only the last has a limit. They write snapshots all the time.
-func start(t *testing.T, servers int, limit int64) *ensemble.Ensemble {
+// start starts servers that write snapshots all the time. The last one has a role and a limit. The followers of such a
+// leader have that limit too, because they decide how many requests it gets.
+func start(t *testing.T, role string, limit int64) (e *ensemble.Ensemble, last int) {
 	t.Helper()
-	limited := newGroup(t, limit).launcher(t)
-	return ensemble.Start(t, ensemble.Options{
-		Servers: servers, Direct: true, Config: ensemble.Steady(map[string]string{"snapCount": "100", "forceSnapshotSync": "true", "autopurge.purgeInterval": "1s"}),
-		Launch: func(sid int) ensemble.Launcher {
-			if sid == servers {
-				return limited
-			}
-			return nil
-		},
+	if last = 3; role == "alone" {
+		last = 1
+	}
+	launchers := map[int]ensemble.Launcher{}
+	for sid := 1; sid <= last; sid++ {
+		if sid == last || role == "leader" {
+			launchers[sid] = newGroup(t, limit).launcher(t)
+		}
+	}
+	e = ensemble.Start(t, ensemble.Options{
+		Servers: last, Direct: true, Launch: func(sid int) ensemble.Launcher { return launchers[sid] },
+		Config: ensemble.Steady(map[string]string{"snapCount": "100", "forceSnapshotSync": "true", "autopurge.purgeInterval": "1s"}),
 	})
+	if role != "alone" {
+		e.MoveLeader(map[string]int{"leader": last, "follower": 1}[role])
+	}
+	return e, last
 }
 
 // TestSweep takes a sample in the integration tier.
@@ -133,16 +141,12 @@ func TestSweep(t *testing.T) {
 
 func fillUp(t *testing.T, limit int64, size int, role string) {
 	t.Helper()
-	last := map[bool]int{true: 1, false: 3}[role == "alone"]
-	e := start(t, last, limit)
-	if role != "alone" {
-		e.MoveLeader(map[string]int{"leader": 3, "follower": 1}[role])
-	}
+	e, last := start(t, role, limit)
 	f, pid := newFiller(t, e.Addr(1), size), e.PID(last)
 	f.fill(limit)
 	t.Logf("refused at %d MiB", f.bytes()/mib)
-	if f.bytes() < limit/4 || f.bytes() > limit/2 {
-		t.Errorf("the tree has %d MiB, want between a quarter and half of the limit", f.bytes()/mib)
+	if f.bytes() < max(limit/6, limit*2/5-32*mib) || f.bytes() > limit/2 {
+		t.Errorf("the tree has %d MiB, want nearly half of what the process leaves", f.bytes()/mib)
 	}
 	f.overwrite()
 	f.overwrite()
