@@ -157,6 +157,7 @@ func serverSuites() []suite {
 		{name: "overload", tier: integration, load: heavy, time: minute, fixed: minute, about: server, packages: []string{"test/server/overload"}},
 		{name: "small-disks", tier: integration, load: heavy, time: 4 * minute, fixed: minute, about: append(slices.Clone(server), "pkg/purge"),
 			packages: []string{"test/server/smalldisk"}},
+		{name: "memory", tier: integration, load: heavy, time: 6 * minute, fixed: minute, about: server, packages: []string{"test/server/memory"}},
 		{name: "packages", tier: integration, load: heavy, time: 7 * minute, fixed: 30 * second, packages: []string{"test/shipped/packages"},
 			about: []string{"Makefile", "LICENSE", "tools/package.sh", "tools/image.sh", "tools/licenses.sh", "tools/nfpm", "tools/nfpm.yaml", "cmd/zkctl/main.go", "cmd/zkctl/internal/cmd/meta", "pkg/program",
 				"internal/temporary"}},

@@ -24,6 +24,17 @@ func TestRestoreFromPathOfPipe(t *testing.T) {
 	}
 }
 
+// After a boot with empty directories, a restore or --start-empty is all that an ensemble needs.
+func TestEmptiedDirectories(t *testing.T) {
+	w := newWorld(t)
+	w.install(t, "hosts.yaml", "shop")
+	w.run(t, 0, "zkctl znode create /a saved -i hosts.yaml; zkctl backup --to - -i hosts.yaml >whole")
+	for command, znodes := range map[string]string{"restore whole": "[a, zookeeper]", "install --start-empty": "[zookeeper]"} {
+		w.run(t, 1, "zkctl stop --yes -i hosts.yaml; find shop/zkdata shop/zkdatalog -mindepth 1 -delete; zkctl server start --config shop/conf/zoo.cfg", "has no data")
+		w.run(t, 0, "zkctl "+command+" --yes -i hosts.yaml; cat shop/zkdata/myid; zkctl znode ls / -i hosts.yaml", znodes)
+	}
+}
+
 // No server stops for an input that is not whole on its host.
 func TestNothingStopsForBadInput(t *testing.T) {
 	w := newWorld(t)

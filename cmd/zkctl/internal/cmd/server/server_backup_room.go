@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"syscall"
 
+	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/memlimit"
@@ -56,7 +57,7 @@ func (r *backupRun) freeUp(need, epoch int64) error {
 	if err != nil || free >= need {
 		return err
 	}
-	old, possible := r.dispensable(epoch), free
+	old, possible := dispensable(r.job, epoch), free
 	for _, e := range old {
 		possible += e.Size
 	}
@@ -74,14 +75,18 @@ func (r *backupRun) freeUp(need, epoch int64) error {
 	return nil
 }
 
-// dispensable returns the backups of the job that may go before a new one is verified, the oldest first. The newest one stays, the
-// last verified one, and those from a later epoch than the server has.
-func (r *backupRun) dispensable(epoch int64) []backup.Entry {
-	all, _ := backup.List(r.job.Dir) // then none can go
+// dispensable returns the backups of a job that may go before a new one is verified, the oldest first. The newest one stays, the
+// last verified one, and those from a later epoch than the newest one or the server has.
+func dispensable(job backupjob.Job, epoch int64) []backup.Entry {
+	all, _ := backup.List(job.Dir) // then none can go
 	own := lists.Filter(all, func(e backup.Entry) bool {
-		return e.Error == "" && e.Ensemble == r.job.Ensemble && e.EnsembleID == r.job.EnsembleID && e.ScheduledOn == r.job.ID && filepath.Base(e.File) == e.FileName()
+		return e.Error == "" && e.Ensemble == job.Ensemble && e.EnsembleID == job.EnsembleID && e.ScheduledOn == job.ID && filepath.Base(e.File) == e.FileName()
 	})
-	return lists.Filter(own[:max(len(own)-1, 0)], func(e backup.Entry) bool { return e.File != r.record.File && e.Epoch <= epoch })
+	if len(own) == 0 {
+		return nil
+	}
+	newest, verified := own[len(own)-1], job.ReadRecord().File
+	return lists.Filter(own[:len(own)-1], func(e backup.Entry) bool { return e.File != verified && e.Epoch <= min(epoch, newest.Epoch) })
 }
 
 // freeMemory returns the memory that a backup can take. In a container, the server is under the same limit.

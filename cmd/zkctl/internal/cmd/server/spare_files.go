@@ -2,15 +2,16 @@ package server
 
 import (
 	"cmp"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/zkctl/zkctl/internal/backupjob"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/backup"
 	"github.com/zkctl/zkctl/pkg/server"
 )
@@ -40,24 +41,11 @@ func spareLogs(log *lumberjack.Logger) (files []server.SpareFile) {
 	return files
 }
 
-// spareBackups returns the backups that a job has made, oldest first, without the newest one and the last verified one.
-func spareBackups(jobFile string) (files []server.SpareFile) {
+// spareBackups returns the backups of a job that are [dispensable].
+func spareBackups(jobFile string) []server.SpareFile {
 	job, err := backupjob.Read(jobFile)
 	if err != nil {
 		return nil
 	}
-	list, _ := backup.List(job.Dir) // what cannot be listed stays
-	list = slices.DeleteFunc(list, func(e backup.Entry) bool {
-		return e.Error != "" || e.Ensemble != job.Ensemble || e.EnsembleID != job.EnsembleID || e.ScheduledOn != job.ID || filepath.Base(e.File) != e.FileName()
-	})
-	if len(list) == 0 {
-		return nil
-	}
-	newest, verified := list[len(list)-1], job.ReadRecord().File
-	for _, e := range list[:len(list)-1] {
-		if e.File != verified && e.Epoch <= newest.Epoch { // see backup.PruneOlder
-			files = append(files, server.SpareFile{Path: e.File, Data: true})
-		}
-	}
-	return files
+	return lists.Map(dispensable(job, math.MaxInt64), func(e backup.Entry) server.SpareFile { return server.SpareFile{Path: e.File, Data: true} })
 }

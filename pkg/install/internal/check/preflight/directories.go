@@ -62,9 +62,15 @@ func (i *inspector) dataDir(v inventory.Server, dir string) {
 	case len(names) == 0:
 	case !slices.Contains(names, "version-2") && !slices.Contains(names, "myid"):
 		i.find(v.Name, Fail, "move them away, or choose an empty folder under paths", "%s is not empty: %s", dir, shortList(names))
-	default:
+	case !i.emptied(v):
 		i.foreignData(v, dir, names)
 	}
+}
+
+// emptied reports whether a server that zkctl has installed has no data. Its directories have only what a start has left there.
+func (i *inspector) emptied(v inventory.Server) bool {
+	h := i.State.Found[v.Name]
+	return h.Data == safety.None && h.Conf.File != "" && slices.Equal(h.Conf.Dirs(), datadir.Of(v)) && hostfile.WrittenByZkctl(i.m.Read(h.Conf.File))
 }
 
 // foreignData reports ZooKeeper data that zkctl did not install.

@@ -86,6 +86,10 @@ func copyBackup(p *ops.Planner, v inventory.Server, history *action.NewHistory, 
 	if p.Machine.Read(v.ConfigFile()) == nil {
 		p.Refuse("restore", v, "it is not installed: "+v.ConfigFile()+" does not exist", "zkctl install with this inventory, then restore the backup")
 	}
+	if p.State.Found[v.Name].Data == safety.None { // its directories may have been emptied
+		setup.Directories(p, v)
+		setup.ID(p, v)
+	}
 	disk := p.Machine.PlaceOf(v.Paths.DataDir).Mount
 	sharing := lists.Count(p.Machine.Servers, func(o inventory.Server) bool {
 		return p.Machine.PlaceOf(p.Machine.Installed(o).Paths.DataDir).Mount == disk
