@@ -55,7 +55,7 @@ func newMemoryWatch(s *Server) *memoryWatch {
 		s: s, root: os.DirFS("/"), heap: readHeap, woken: make(chan struct{}, 1), buffers: buffersFor(s.cfg), allowance: allowanceFile{path: filepath.Join(s.cfg.DataDir, memlimit.AllowanceName)},
 		state: memoryState{configured: s.cfg.MemoryLimitInMb << 20, guards: s.opts.OwnProcess && (!set || s.cfg.MemoryLimitInMb > 0)},
 	}
-	w.replaced.Store(-1) // the loaded tree is new, too
+	w.replaced.Store(-1)   // the loaded tree is new, too
 	if s.opts.OwnProcess { // loading the tree makes garbage, too
 		w.readLimits()
 		w.collector.limit(w.heap(), w.state.limit())

@@ -8,8 +8,8 @@ import (
 
 	"github.com/zkctl/zkctl/internal/backupjob"
 	"github.com/zkctl/zkctl/internal/lists"
-	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/internal/memlimit"
+	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/internal/wire/hosttoken"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
