@@ -132,7 +132,7 @@ func TestRecallForgets(t *testing.T) {
 				return err
 			},
 			"Upload": func(text string) error {
-				return r.Upload(ctx, file, Source{strings.NewReader(text), int64(len(text))}, meta, nil)
+				return r.Upload(ctx, file, Source{Reader: strings.NewReader(text), Size: int64(len(text))}, meta, nil)
 			},
 			"Rename": func(text string) error {
 				must(t, os.WriteFile(file+".new", []byte(text), 0o600))
