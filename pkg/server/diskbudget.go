@@ -94,7 +94,7 @@ func (v volume) logRoom() int64 { return v.unused + max(v.free-v.writing-diskFlo
 
 // leastHead returns the head below which the tree must not grow. record is the longest transaction.
 func (v volume) leastHead(record int64) int64 {
-	return min(max(2*record, v.next/32), v.capacity()/8)
+	return min(max(2*record, v.next/64), v.capacity()/8)
 }
 
 // wantedHead returns the head for which valuable files are given up. It is less than what [purge.Room] makes a backup leave.

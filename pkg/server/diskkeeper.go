@@ -222,8 +222,8 @@ func (k *diskKeeper) startSnapshot() bool {
 	return true
 }
 
-// reserveSnapshot implements storage.Options.Reserve; k may be nil. It refuses a snapshot that would fill the disk, which would
-// stop the log too.
+// reserveSnapshot implements storage.Options.Reserve; k may be nil. It waits for a purge or a backup that has the lock. It
+// refuses a snapshot that would fill the disk, which would stop the log too.
 func (k *diskKeeper) reserveSnapshot(size int64) (done func(), err error) {
 	if k == nil {
 		return func() {}, nil
@@ -231,13 +231,16 @@ func (k *diskKeeper) reserveSnapshot(size int64) (done func(), err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	b := k.settleLocked(demand{wrote: true, snapshot: size})
+	for b != nil && k.locked && !b.takesSnapshot() && k.ctx.Err() == nil {
+		k.mu.Unlock()
+		k.pause(10 * keeperPoll)
+		k.mu.Lock()
+		b = k.settleLocked(demand{wrote: true, snapshot: size})
+	}
 	if b == nil {
 		return k.nudge, nil
 	}
 	if v := b.data(); !b.takesSnapshot() {
-		if k.locked {
-			k.snapshotAt = [2]int64{} // it can be tried again
-		}
 		return nil, fmt.Errorf("a snapshot needs about %s, and %s has %s free: %w", humanize.Size(v.next), v.dir, humanize.Size(max(v.free, 0)), syscall.ENOSPC)
 	}
 	reserved := b.data().next

@@ -2,6 +2,7 @@ package smalldisk
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"os"
@@ -25,7 +26,7 @@ import (
 
 // A host has a server with a scheduled purge, a replaced history and two older backups, each of 6 MiB.
 type host struct {
-	dir      string
+	dir, log string
 	valuable []string // in the order in which they are given up
 	client   *client.Client
 }
@@ -43,7 +44,12 @@ func newHost(t *testing.T, free int64, keep int, settings string) *host {
 		"tickTime=100\nmaxSessionTimeout=120000\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n"+settings+"dataDir="+h.dir+"\nclientPort="+port))
 	testutil.Must(t, err)
 	record := events.Open(h.dir, slog.New(slog.DiscardHandler))
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	testutil.Must(t, err)
+	t.Cleanup(func() { testutil.Must(t, log.Close()) })
+	h.log = log.Name()
 	s := server.New(cfg, server.Options{
+		Logger:           slog.New(slog.NewTextHandler(log, nil)),
 		Events:           record,
 		ScheduledPurge:   func(context.Context) int { return keep },
 		ScheduledKeepFor: func(context.Context) time.Duration { return 48 * time.Hour },
@@ -158,6 +164,20 @@ func TestWritesWaitForTheLock(t *testing.T) {
 	if left := h.left(t); left != 3 {
 		t.Errorf("%d valuable files are left", left)
 	}
+}
+
+func TestSnapshotWaitsForTheLock(t *testing.T) {
+	h := newHost(t, 48*mib, 3, "")
+	l := newLoad(t, h.client, 10*mib, large, 1)
+	l.overwrite(t, h.client, 32*mib)
+	release, err := purge.Hold(t.Context(), h.dir)
+	for errors.Is(err, purge.ErrLocked) {
+		release, err = purge.Hold(t.Context(), h.dir)
+	}
+	testutil.Must(t, err)
+	time.AfterFunc(time.Second, release)
+	l.overwrite(t, h.client, 32*mib)
+	testutil.Lacks(t, string(testutil.ReadFile(t, h.log)), "snapshot not written")
 }
 
 func TestWithoutPurgeNothingChanges(t *testing.T) {
