@@ -95,8 +95,8 @@ func rollObeys(o tool, zk1 reservation.Reservation) {
 	}
 	s := session(o.T, o.inv, func(opts *Options) { opts.Timeout, opts.Reporter = time.Second, &events{hook: untouched} })
 	removal, err := s.PlanRemove(o.Context(), "zk3", without(o.inv, "zk3"), Credentials{})
-	defer removal.Close()
 	must(o.T, err)
+	defer func() { must(o.T, removal.Close()) }()
 	for _, err := range []error{errOf(removal.Apply(o.Context())),
 		o.act(o.Context(), RestartServers, time.Second, untouched), o.act(o.Context(), StopServers, time.Second, untouched, "zk2")} {
 		mustFail(o.T, err, "another tool has reserved zk1 until")
