@@ -121,7 +121,7 @@ func (h *sshHost) inventory(t *testing.T) []byte {
 ssh: {user: %[1]s, port: %[3]d, sudo: false}
 service: {user: %[1]s, group: %[2]s, manager: builtin, atBoot: false, profile: false}
 purge: {enabled: false}
-paths: {baseDir: '%[4]s/{name}', binary: '%[4]s/bin/zkctl'}
+paths: {baseDir: '%[4]s/{name}', binary: '%[4]s/bin/zkctl', allowVolatile: true}
 config: {clientPortAddress: 127.0.0.1, preAllocSize: 64}
 hosts:
 `, h.user, h.group, h.port, h.home)

@@ -126,7 +126,7 @@ func TestJSONAnswersAreComplete(t *testing.T) {
 			t.Errorf("jsonAnswers does not tell what %s -o json prints", name)
 		}
 	}
-	for _, name := range released.EncodedTypes(t) {
+	for _, name := range append(released.EncodedTypes(t), "reservation.Ledger") { // its own package encodes that
 		if _, ok := listed[name]; !ok {
 			t.Errorf("a command prints %s as JSON, and jsonAnswers has it for none", name)
 		}

@@ -510,13 +510,13 @@ func (h *fakeHost) server(argv []string) (string, int, error) {
 
 // begin simulates the first start of a server. If it may create a new ensemble, it creates an empty database.
 func (h *fakeHost) begin() {
-	const dir = "/var/lib/zkctl/zkdata"
-	if h.files[dir+"/initialize"] == nil {
-		return
+	for name := range h.files {
+		if dir, ok := strings.CutSuffix(name, "/initialize"); ok {
+			delete(h.files, name)
+			h.mkdir(dir + "/version-2")
+			h.files[dir+"/version-2/snapshot.0"] = &fakeFile{}
+		}
 	}
-	delete(h.files, dir+"/initialize")
-	h.mkdir(dir + "/version-2")
-	h.files[dir+"/version-2/snapshot.0"] = &fakeFile{}
 }
 
 // systemctl behaves like that of systemd 219 in CentOS 7. It refuses later options.

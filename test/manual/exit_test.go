@@ -127,7 +127,7 @@ func TestExitStatusPage(t *testing.T) {
 		{"`events`, `logs`, `history`, `ping`, `clients`, `sessions`, `watches`, `support-bundle`", "3 if the answer of a host or server is missing"},
 		{"`tls status`", "3 if a certificate must be renewed or cannot be used"},
 		{"`server status`", "4 if the server does not run or does not serve"},
-		{"`txnlog`", "3 if the last record is incomplete, 1 if a file is damaged"},
+		{"`txnlog`", "3 if the last record is incomplete, 1 if a file is damaged, 2 if it needs the data directory to judge a gap"},
 		{"`snapshot diff`", "3 if the snapshots differ"},
 		{"`znode diff`", "1 if the trees differ, like diff(1)"},
 		{"`bench`", "3 if some requests failed"},

@@ -83,7 +83,7 @@ func product() []string { return []string{"cmd", "pkg", "internal", "inventory",
 func suites() []suite {
 	lint := suite{name: "lint", tier: all, load: alone, time: 90 * second, about: []string{"."}, always: true, command: "make --no-print-directory lint"}
 	// Fuzzing comes early, because the fix for what it finds makes most other results stale.
-	fuzz := suite{name: "fuzz", tier: all, load: alone, time: 16 * minute, about: product(), packages: []string{"./..."}, fuzz: true, run: "^$",
+	fuzz := suite{name: "fuzz", tier: all, load: alone, time: 11 * minute, about: product(), packages: []string{"./..."}, fuzz: true, run: "^$",
 		flags: []string{"-fuzztime=${FUZZTIME}", "-fuzzminimizetime=10x"}, variables: []string{"FUZZTIME=5s"}, env: []string{tierVariable + "=integration"}}
 	return slices.Concat([]suite{lint, fuzz}, hostSuites(), serverSuites(), quickSuites(), campaigns())
 }

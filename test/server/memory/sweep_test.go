@@ -14,7 +14,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/ensemble"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
@@ -126,15 +126,14 @@ func start(t *testing.T, role string, limit int64) (e *ensemble.Ensemble, last i
 	return e, last
 }
 
-// TestSweep takes a sample in the integration tier.
 func TestSweep(t *testing.T) {
 	for i, limit := range []int64{64 * mib, 128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
 		for j, size := range []int{100, 10_000, 900_000} {
 			role := []string{"alone", "leader", "follower"}[(i+j)%3]
-			if need.Current() < need.TierAll && limit != 128*mib {
-				continue
-			}
-			t.Run(fmt.Sprintf("%d MiB, %d bytes, %s", limit/mib, size, role), func(t *testing.T) { fillUp(t, limit, size, role) })
+			t.Run(fmt.Sprintf("%d MiB, %d bytes, %s", limit/mib, size, role), func(t *testing.T) {
+				sample.Case(t, limit == 128*mib && size > 100)
+				fillUp(t, limit, size, role)
+			})
 		}
 	}
 }
