@@ -21,6 +21,7 @@ type diskLog struct {
 	pipeline *pipeline.Pipeline
 	maxSize  int64                                       // of a log file in bytes, 0 for any (txnLogSizeLimitInKb)
 	joins    func(epoch int64, write func() error) error // see Server.joins; may be nil
+	rebased  func()                                      // is called when the tree was replaced; may be nil
 	keeper   *diskKeeper                                 // nil if the server deletes nothing
 	// recent are the records of the last Append, and those before it that may not be applied yet.
 	// If the log is deleted, they are not anywhere else.
@@ -90,6 +91,9 @@ func (l *diskLog) Batch() int64 {
 
 // Rebase calls change, which truncates the log or installs staged, when the disk has room for that.
 func (l *diskLog) Rebase(staged quorum.Staged, change func() error) error {
+	if l.rebased != nil {
+		defer l.rebased()
+	}
 	if l.keeper == nil {
 		return change()
 	}

@@ -18,7 +18,7 @@ const heartbeat = 200 * time.Millisecond
 
 // newConsensus creates a quorum.Peer, or a quorum.Standalone for a standalone server.
 func (s *Server) newConsensus(r *storage.Recovered) error {
-	log := &diskLog{store: s.store, pipeline: s.pipeline, joins: s.joins, maxSize: max(s.cfg.TxnLogSizeLimitInKb, 0) << 10}
+	log := &diskLog{store: s.store, pipeline: s.pipeline, joins: s.joins, rebased: s.memory.wake, maxSize: max(s.cfg.TxnLogSizeLimitInKb, 0) << 10}
 	s.diskLog = log
 	if !s.cfg.Distributed() {
 		s.consensus = quorum.NewStandalone(zab.Zxid(r.LastZxid), log, s.pipeline, s.log, s.metrics)

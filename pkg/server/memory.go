@@ -55,6 +55,7 @@ func newMemoryWatch(s *Server) *memoryWatch {
 		s: s, root: os.DirFS("/"), heap: readHeap, woken: make(chan struct{}, 1), buffers: buffersFor(s.cfg), allowance: allowanceFile{path: filepath.Join(s.cfg.DataDir, memlimit.AllowanceName)},
 		state: memoryState{configured: s.cfg.MemoryLimitInMb << 20, guards: s.opts.OwnProcess && (!set || s.cfg.MemoryLimitInMb > 0)},
 	}
+	w.state.inFlight = 3 * w.buffers.requests
 	w.replaced.Store(-1)   // the loaded tree is new, too
 	if s.opts.OwnProcess { // loading the tree makes garbage, too
 		w.readLimits()
@@ -171,11 +172,7 @@ func (w *memoryWatch) askLearners(ctx context.Context) {
 // toldLimit returns the limit for the tree that this server tells its leader, or 0. It has none for a tree that it has
 // only just received.
 func (w *memoryWatch) toldLimit() int64 {
-	if _, replaced := w.s.pipeline.Applied(); replaced != w.replaced.Load() {
-		w.wake()
-		return 0
-	}
-	if w.own.Load() == math.MaxInt64 {
+	if _, replaced := w.s.pipeline.Applied(); replaced != w.replaced.Load() || w.own.Load() == math.MaxInt64 {
 		return 0
 	}
 	return max(w.own.Load(), 1)

@@ -31,6 +31,7 @@ type memoryState struct {
 	usual                       int64 // the machine's limit without short dips, as during a backup
 	total                       int64 // all memory of the machine
 	guards                      bool  // the limits of the system refuse writes, too
+	inFlight                    int64 // about the most that writes on their way need
 	allowance                   int64 // see allowanceFile
 
 	tree    tree.Usage
@@ -80,7 +81,7 @@ func (m *memoryState) half(percent int64) int64 {
 		return math.MaxInt64
 	}
 	limit := lowest(m.cgroup, m.usual)
-	return max((limit/100*percent-max(m.rest, min(leastRest, limit/2)))/2, m.small())
+	return max((limit/100*percent-max(m.rest, min(leastRest+m.inFlight, limit/2)))/2, m.small())
 }
 
 func (m *memoryState) small() int64 { return lowest(m.cgroup, m.total) / smallTree }

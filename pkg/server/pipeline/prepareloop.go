@@ -96,6 +96,10 @@ func (p *Pipeline) prepareInOrder(items []prepItem) []prepItem {
 // request: header, digest, and the counters that replace those of the request.
 const txnRoom = txn.HeaderSize + 32
 
+// changeBytes is about the memory of an outstanding change. It counts in the window for a write with more than the usual
+// two, because a multi of deletes needs twenty times its length.
+const changeBytes = 512
+
 // prepareBatch handles the writes at the front of items and returns their number. It stops
 // after the one whose transaction uses up the room, in bytes.
 func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int {
@@ -109,6 +113,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 	var unreadable *prepItem
 	bytes := 0
 	for n = 0; n < cap(out) && bytes < room; {
+		before := len(cur.prep.changes.order)
 		t := p.prepare(cur.prep, &items[n].write)
 		if t == nil {
 			unreadable = &items[n]
@@ -118,6 +123,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 		data := cur.prep.encode(t, &items[n].write)
 		cur.prep.releaseFrame(&items[n].write, t, data)
 		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)
+		bytes += max(len(cur.prep.changes.order)-before-2, 0) * changeBytes
 		n++
 	}
 	cur.prep.last.Body, cur.prep.lastSet = nil, txn.SetData{} // they may be large

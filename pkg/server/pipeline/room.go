@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/proto"
@@ -20,6 +21,16 @@ var errNoRoom = fmt.Errorf("%w: the tree is at its memory limit", proto.ErrSyste
 // writes that add to the tree. It is [math.MaxInt64] at first. [tree.Usage.MaxPaged] always applies.
 // Committed transactions are applied whatever the limit is.
 func (p *Pipeline) LimitTree(bytes int64) { p.treeLimit.Store(bytes) }
+
+// awaitRoomForTree waits for the snapshot that is being written, if memory is short. That one may hold a whole former
+// tree, and there is no room for a third. The leader may give up meanwhile, and then sends its tree again.
+func (p *Pipeline) awaitRoomForTree() {
+	var size int64
+	p.View(func(t *tree.Tree) { size = t.Usage().Live })
+	for began := time.Now(); p.WritesSnapshot() && size > p.treeLimit.Load()/3*2 && time.Since(began) < time.Minute; {
+		time.Sleep(10 * time.Millisecond)
+	}
+}
 
 // room decides whether the tree may grow. It counts the outstanding proposals, too.
 type room struct {

@@ -123,6 +123,7 @@ func (p *Pipeline) replaceTree(t *tree.Tree) {
 
 // Receive implements [quorum.Machine].
 func (p *Pipeline) Receive(r io.Reader) (quorum.Staged, error) {
+	p.awaitRoomForTree()
 	t, err := tree.Read(r, p.kinds())
 	if err != nil {
 		return nil, fmt.Errorf("snapshot from the leader: %w", err)

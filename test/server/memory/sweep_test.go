@@ -127,13 +127,14 @@ func start(t *testing.T, role string, limit int64) (e *ensemble.Ensemble, last i
 }
 
 func TestSweep(t *testing.T) {
-	for i, limit := range []int64{64 * mib, 128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
-		for j, size := range []int{100, 10_000, 900_000} {
-			role := []string{"alone", "leader", "follower"}[(i+j)%3]
-			t.Run(fmt.Sprintf("%d MiB, %d bytes, %s", limit/mib, size, role), func(t *testing.T) {
-				sample.Case(t, limit == 128*mib && size > 100)
-				fillUp(t, limit, size, role)
-			})
+	for _, limit := range []int64{64 * mib, 128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
+		for _, size := range []int{100, 10_000, 900_000} {
+			for _, role := range []string{"alone", "leader", "follower"} {
+				t.Run(fmt.Sprintf("%dMiB/%dB/%s", limit/mib, size, role), func(t *testing.T) {
+					sample.Case(t, limit == 128*mib && size == 10_000)
+					fillUp(t, limit, size, role)
+				})
+			}
 		}
 	}
 }
@@ -141,17 +142,19 @@ func TestSweep(t *testing.T) {
 func fillUp(t *testing.T, limit int64, size int, role string) {
 	t.Helper()
 	e, last := start(t, role, limit)
-	f, pid := newFiller(t, e.Addr(1), size), e.PID(last)
+	f := newFiller(t, e.Addr(1), size)
 	f.fill(limit)
 	t.Logf("refused at %d MiB", f.bytes()/mib)
-	if f.bytes() < max(limit/6, limit*2/5-32*mib) || f.bytes() > limit/2 {
+	if f.bytes() < max(limit/6, limit/3-32*mib) || f.bytes() > limit/2 {
 		t.Errorf("the tree has %d MiB, want nearly half of what the process leaves", f.bytes()/mib)
 	}
 	f.overwrite()
 	f.overwrite()
 	e.WaitLevel()
-	if e.PID(last) != pid {
-		t.Fatal("the server has ended")
+	for sid := 1; sid <= last; sid++ {
+		if e.PID(sid) == 0 {
+			t.Fatalf("server %d has ended", sid)
+		}
 	}
 	e.Stop(last) // it loads its tree, and then gets a second one from its leader
 	if role != "alone" {
