@@ -96,24 +96,30 @@ func (p *Pipeline) prepareInOrder(items []prepItem) []prepItem {
 // request: header, digest, and the counters that replace those of the request.
 const txnRoom = txn.HeaderSize + 32
 
-// changeBytes is about the memory of an outstanding change. It counts in the window for a write with more than the usual
-// two, because a multi of deletes needs twenty times its length.
-const changeBytes = 512
+// partsMemory returns about the memory for the further parts of a decoded multi, until it is applied. It counts in the
+// window, because a multi of deletes needs forty times its length.
+func (w *write) partsMemory() int { return max(len(w.ops)-1, 0) << 10 }
+
+// decodeBatch decodes the writes at the front of items that are prepared together, and returns their number.
+func (p *Pipeline) decodeBatch(items []prepItem, room int) (n int) {
+	for ; n < len(items) && n < p.cfg.Tuning.Value(tuning.Batch, applyBatch) && items[n].batched() && room > 0; n++ {
+		items[n].write.decode()
+		room -= items[n].write.partsMemory()
+	}
+	return n
+}
 
 // prepareBatch handles the writes at the front of items and returns their number. It stops
 // after the one whose transaction uses up the room, in bytes.
 func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int {
-	n, start := 0, p.clock()
-	for n < len(items) && n < p.cfg.Tuning.Value(tuning.Batch, applyBatch) && items[n].batched() {
-		n++
-	}
+	start := p.clock()
+	n := p.decodeBatch(items, room)
 	p.startBatch(cur.prep, items[:n])
 	outstanding := len(cur.prep.changes.order)
 	out := make([]zab.Proposal, 0, n)
 	var unreadable *prepItem
 	bytes := 0
 	for n = 0; n < cap(out) && bytes < room; {
-		before := len(cur.prep.changes.order)
 		t := p.prepare(cur.prep, &items[n].write)
 		if t == nil {
 			unreadable = &items[n]
@@ -122,8 +128,7 @@ func (p *Pipeline) prepareBatch(cur *leaderTerm, items []prepItem, room int) int
 		}
 		data := cur.prep.encode(t, &items[n].write)
 		cur.prep.releaseFrame(&items[n].write, t, data)
-		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)
-		bytes += max(len(cur.prep.changes.order)-before-2, 0) * changeBytes
+		out, bytes = append(out, zab.Proposal{Zxid: zab.Zxid(t.Zxid), Data: data}), bytes+len(data)+items[n].write.partsMemory()
 		n++
 	}
 	cur.prep.last.Body, cur.prep.lastSet = nil, txn.SetData{} // they may be large

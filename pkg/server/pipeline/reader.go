@@ -149,9 +149,6 @@ func (c *changes) loadWanted() {
 func (p *Pipeline) startBatch(prep *preparer, batch []prepItem) {
 	prep.batchTime = prep.now()
 	p.findOldestReader(prep)
-	for i := range batch {
-		batch[i].write.decode()
-	}
 	c := &prep.changes
 	c.hold()
 	defer c.release()

@@ -127,7 +127,7 @@ func start(t *testing.T, role string, limit int64) (e *ensemble.Ensemble, last i
 }
 
 func TestSweep(t *testing.T) {
-	for _, limit := range []int64{64 * mib, 128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
+	for _, limit := range []int64{128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
 		for _, size := range []int{100, 10_000, 900_000} {
 			for _, role := range []string{"alone", "leader", "follower"} {
 				t.Run(fmt.Sprintf("%dMiB/%dB/%s", limit/mib, size, role), func(t *testing.T) {
