@@ -47,7 +47,8 @@ func TestRenameByHand(t *testing.T) {
 			delete(h.files, HistoryFile(s.Servers()[0]))                   // it has the former name
 			delete(h.files, record.File(record.SystemDir, s.EnsembleID())) // and so has the first revision
 			// Links of an init script whose file is gone do nothing.
-			state := strings.NewReplacer("zkctl-zk1-purge.timer:false", "", "zkctl-zk1.service:false", "", "zkctl-zk1:false", "", "zkctl-zk1:true", "").Replace(h.state())
+			state := strings.NewReplacer("zkctl-zk1-purge.timer:false", "", "zkctl-zk1-backup.timer:false", "", "zkctl-zk1-backup-missed.service:false", "",
+				"zkctl-zk1.service:false", "", "zkctl-zk1:false", "", "zkctl-zk1:true", "").Replace(h.state())
 			if strings.Contains(state, "zk1") || !strings.Contains(state, `server=a\n`) || !h.running["zkctl-a.service"] && systemd || !h.daemon && !systemd {
 				t.Errorf("cut after %d changes:\n%s", cut, state)
 			}

@@ -37,6 +37,10 @@ type volume struct {
 	partial  int64 // what a snapshot that is being written has so far
 	spares   int64 // older snapshots and logs
 	valuable int64 // files that are given up last, because they cannot be made again
+
+	// inFlux means that a snapshot was being written. Its file grows and is renamed between the steps of a measurement, so
+	// the room may seem smaller than it is.
+	inFlux bool
 }
 
 // readVolumes returns the volume of the snapshots, and that of the logs if it is another one. It returns nil if a file
@@ -77,12 +81,12 @@ func (v volume) head() int64 { return v.slack() + v.unused + v.waste() }
 func (v volume) fits() bool { return v.fitsWith(0) }
 
 func (v volume) fitsWith(more int64) bool {
-	return v.next == 0 || v.slack()+v.unused+more+diskFloor*3/4 >= 0
+	return v.next == 0 || v.inFlux || v.slack()+v.unused+more+diskFloor*3/4 >= 0
 }
 
 // cramped reports whether valuable files must go, and whether that is of any use.
 func (v volume) cramped(record int64) bool {
-	return (v.head() < v.wantedHead(record) || !v.fits()) && v.head()+v.valuable >= 0 && v.fitsWith(v.valuable)
+	return !v.inFlux && (v.head() < v.wantedHead(record) || !v.fits()) && v.head()+v.valuable >= 0 && v.fitsWith(v.valuable)
 }
 
 // interval returns the waste at which a snapshot is due. It leaves room for several snapshots with their logs, but a large

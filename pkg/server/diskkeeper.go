@@ -53,6 +53,7 @@ type diskKeeper struct {
 	mu         sync.Mutex // held while measuring and removing, and while the history is replaced
 	measured   time.Time
 	capacity   int64    // the highest volume.capacity so far, for the snapshots
+	treeLimit  int64    // the last one that the pipeline got
 	volumes    []volume // of that measurement
 	snapshotAt [2]int64 // the zxid of the last snapshot that the keeper started, and see Pipeline.Applied
 	shedding
@@ -169,7 +170,7 @@ func (k *diskKeeper) await(record []storage.Record) error {
 			if err := k.store.RollTo(record[0].Zxid); err != nil {
 				return err
 			}
-		case fits && !locked && k.awaitSnapshot():
+		case fits && !locked && (k.awaitSnapshot() || b.data().inFlux):
 		case locked || fits && applied < k.reported && time.Since(began) < commitPatience:
 			if !k.pause(10 * keeperPoll) {
 				return fmt.Errorf("the server stops while it waits for room in %s: %w", b.log().dir, context.Cause(k.ctx))
@@ -339,6 +340,10 @@ func (k *diskKeeper) grant(b *budget) {
 		// Another program has taken the room on this host. It is better that this server stops than that all refuse writes.
 		limits.Tree = math.MaxInt64 / 2
 	}
+	if b.data().inFlux {
+		limits.Tree = max(limits.Tree, k.treeLimit)
+	}
+	k.treeLimit = limits.Tree
 	k.pipeline.LimitForDisk(&limits)
 	k.batch.Store(limits.Window)
 	k.noteRefusal(b, limits.Tree)

@@ -101,7 +101,8 @@ func (k *diskKeeper) committed() bool { return k.pipeline.Serving() && !k.pipeli
 // measure returns the budget, or nil if the disks do not tell.
 func (k *diskKeeper) measure(d demand) *budget {
 	k.measured = time.Now()
-	written, logSize, newest, reserved := k.written.Load(), k.diskLog.size.Load(), k.store.Stats().LastSnapshot, k.reserved.Load()
+	reserved := k.reserved.Load() // before the newest snapshot, which is noted before its reservation ends
+	written, logSize, newest := k.written.Load(), k.diskLog.size.Load(), k.store.Stats().LastSnapshot
 	b := &budget{taken: k.taken.Load(), committed: k.committed()}
 	job := k.job
 	job.DataDir, job.LogDir = k.cfg.DataDir, k.cfg.DataLogDir
@@ -114,6 +115,7 @@ func (k *diskKeeper) measure(d demand) *budget {
 	k.pipeline.View(func(t *tree.Tree) { b.tree = t.SnapshotSize() })
 	b.count()
 	data, log := b.data(), b.log()
+	data.inFlux = reserved > 0
 	log.free, log.needed = log.free-(b.taken-written), log.needed+(b.taken-written)
 	if logSize > 0 {
 		log.unused = max(b.stock.LastLog.Disk-logSize, 0)

@@ -167,12 +167,17 @@ func (d *disk) next(helper bool) (mark uint64, ok bool) {
 	return jobs[len(jobs)-1].mark, err == nil
 }
 
+// batchLimit returns [tightLog.Batch], or 0.
+func (d *disk) batchLimit() int64 {
+	if l, ok := d.log.(tightLog); ok {
+		return l.Batch()
+	}
+	return 0
+}
+
 // together returns how many of the queued jobs are done as one batch; d.mu is locked.
 func (d *disk) together() int {
-	var room int64
-	if l, ok := d.log.(tightLog); ok {
-		room = l.Batch()
-	}
+	room := d.batchLimit()
 	if room == 0 {
 		return len(d.queue)
 	}

@@ -77,6 +77,17 @@ func (p *Peer) receive(l *link, in *packet, with received) {
 		discard(p.staged) // unless it is being installed
 		p.staged = nil
 	}
+	if message.Kind == zab.Propose {
+		p.limitBatch(len(message.Data))
+	}
+}
+
+// limitBatch hands the proposals to the disk before they exceed its batch. It cannot report a part of a job as durable.
+func (p *Peer) limitBatch(bytes int) {
+	p.unsettled += int64(bytes)
+	if limit := p.disk.batchLimit(); limit > 0 && p.unsettled >= limit {
+		p.settle()
+	}
 }
 
 // step passes a packet to zab.

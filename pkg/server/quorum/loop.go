@@ -52,6 +52,7 @@ type Peer struct {
 	meeting     meeting
 	triedPorts  time.Time         // see tryForElection
 	staged      Staged            // received with the SNAP packet that is being processed
+	unsettled   int64             // bytes of the proposals that were received since the last Ready
 	rebasing    uint64            // mark of the last job that changes the log's base; 0 if done
 	afterRebase []func()          // calls of the machine that wait for that job
 	ticked      time.Time         // up to when the ticks have been made
@@ -231,6 +232,7 @@ func (p *Peer) process(events []func()) {
 
 // settle processes Readys until zab has no more.
 func (p *Peer) settle() {
+	p.unsettled = 0
 	for p.failure == nil && p.zab.HasReady() {
 		p.execute(p.zab.Ready())
 	}

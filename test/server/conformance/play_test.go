@@ -248,7 +248,7 @@ func (g *caseRun) frame(c *client, frame []byte) {
 		if !p.barrier {
 			g.show(c, "%s", g.r.reply(p, frame))
 		}
-		c.leaving = c.leaving || isUnimplemented(frame)
+		c.leaving = c.leaving || isUnimplemented(frame) || p.op == proto.OpCloseSession
 		return
 	}
 	if len(frame) >= 4 && int32(jute.NewDecoder(frame).Int()) == proto.XidEvent {

@@ -90,16 +90,20 @@ func TestFollowerOnSmallDisk(t *testing.T) {
 	l := newLoad(t, c, 8*mib, large, 1)
 	l.overwrite(t, c, 48*mib)
 	for kind, missed := range map[string]int64{"DIFF": 27 * mib, "SNAP": 64 * mib} {
-		e.WaitLevel()
+		e.Kill(2) // the leader now needs the small one for each write, so its log is complete
+		l.overwrite(t, c, 64*mib)
+		e.RestartAll()
 		e.Kill(1)
 		l.overwrite(t, c, missed)
-		e.Restart(1)
-		e.WaitServing(1)
+		e.RestartAll()
 		if syncs := e.Syncs(3, 1); syncs[len(syncs)-1] != kind {
 			t.Errorf("the follower got %v, want %s at the end", syncs, kind)
 		}
 	}
-	e.Kill(2) // the leader now needs the small one for each write
+	e.Kill(2)
+	e.Pause(1) // more proposals than its disk can take arrive together
+	resume := time.AfterFunc(300*time.Millisecond, func() { e.Resume(1) })
+	defer resume.Stop()
 	l.overwrite(t, c, 64*mib)
 	e.Restart(2)
 	l.survives(t, e)
