@@ -97,8 +97,12 @@ func removeExtraUnits(p *ops.Planner, v inventory.Server) {
 }
 
 func removeDropIn(p *ops.Planner, v inventory.Server) {
-	if file := spec.BackupDropIn(v); p.Machine.AnyExists(file) && p.RemoveManaged(v.Name, file, action.RemoveEmpty(path.Dir(file))) {
-		p.Reload = true
+	file := spec.BackupDropIn(v)
+	switch dir := path.Dir(file); {
+	case p.Machine.AnyExists(file):
+		p.Reload = p.RemoveManaged(v.Name, file, action.RemoveEmpty(dir)) || p.Reload
+	case p.Machine.AnyExists(dir) && len(p.Machine.List(dir)) == 0: // after an interruption
+		p.Add(v.Name, "remove "+dir, action.RemoveEmpty(dir))
 	}
 }
 
