@@ -10,11 +10,12 @@ import (
 
 	"github.com/zkctl/zkctl/internal/humanize"
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/client"
 )
 
 // Path is the znode with the reservations. Its version lets only one of two tools that ask at once get a yes.
-const Path = "/zookeeper/zkctl-reserved"
+const Path = zpath.Reserved
 
 const format = 1
 

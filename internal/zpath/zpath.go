@@ -35,3 +35,6 @@ func Within(root, path string) string {
 	}
 	return cmp.Or(strings.TrimPrefix(path, root), "/")
 }
+
+// Reserved is the znode in which tools note the servers that they are about to stop.
+const Reserved = "/zookeeper/zkctl-reserved"

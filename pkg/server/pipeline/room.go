@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/zpath"
 	"github.com/zkctl/zkctl/pkg/server/metrics"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/pkg/server/tree"
@@ -52,7 +53,7 @@ func (p *preparer) checkRoom(w *write, body txn.Body) error {
 	m := p.before
 	why := errNoRoom
 	switch {
-	case p.changes.grown <= m.grown || w.Op == proto.OpReconfig:
+	case p.changes.grown <= m.grown || w.Op == proto.OpReconfig || w.reserves():
 		return nil
 	case m.grown >= p.room.until:
 		p.room.refused.Inc()
@@ -73,6 +74,21 @@ func (p *preparer) checkRoom(w *write, body txn.Body) error {
 		code = proto.ErrRuntimeInconsistency
 	}
 	return nil
+}
+
+// reserves reports whether a write changes only the znode with the reservations. An ensemble at its limit still needs
+// safe reboots.
+func (w *write) reserves() bool {
+	if len(w.ops) != 1 {
+		return false
+	}
+	switch r := w.ops[0].Body.(type) {
+	case *proto.CreateRequest:
+		return r.Path == zpath.Reserved && r.Flags == 0
+	case *proto.SetDataRequest:
+		return r.Path == zpath.Reserved
+	}
+	return false
 }
 
 // firstGrowing returns the index of the first part that adds to the tree. The changes of the parts

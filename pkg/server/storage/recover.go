@@ -68,14 +68,7 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 	if err := s.checkFormat(Format); err != nil {
 		return nil, err
 	}
-	if err := s.loadReached(); err != nil {
-		return nil, err
-	}
-	var err error
-	if s.members, err = s.readMembers(); err != nil {
-		return nil, err
-	}
-	if err := s.readOrigin(); err != nil {
+	if err := s.loadSmallFiles(); err != nil {
 		return nil, err
 	}
 	if err := s.resumeIntent(); err != nil {
@@ -114,6 +107,20 @@ func (s *Store) Recover(ctx context.Context) (*Recovered, error) {
 		s.log.Warn("recovering", "warning", w)
 	}
 	return r, nil
+}
+
+// loadSmallFiles reads what the files beside the snapshots say about the history.
+func (s *Store) loadSmallFiles() (err error) {
+	if err := s.forgetLostHistory(); err != nil {
+		return err
+	}
+	if err := s.loadReached(); err != nil {
+		return err
+	}
+	if s.members, err = s.readMembers(); err != nil {
+		return err
+	}
+	return s.readOrigin()
 }
 
 // list returns all snapshots and logs.
@@ -175,7 +182,7 @@ func (s *Store) createDatabase(r *Recovered) error {
 		return fmt.Errorf("cannot determine whether this server may begin a history: %w", err)
 	}
 	rejoins, err := s.rejoins()
-	if err != nil {
+	if err = cmp.Or(err, s.checkNeverServed()); err != nil {
 		return err
 	}
 	switch {

@@ -29,6 +29,7 @@ func TestEmptiedDirectories(t *testing.T) {
 	w := newWorld(t)
 	w.install(t, "hosts.yaml", "shop")
 	w.run(t, 0, "zkctl znode create /a saved -i hosts.yaml; zkctl backup --to - -i hosts.yaml >whole")
+	w.run(t, 0, "zkctl stop --yes -i hosts.yaml; rm shop/zkdata*/version-2/log.* shop/zkdata/version-2/snapshot.*; zkctl start --start-empty -i hosts.yaml")
 	for command, znodes := range map[string]string{"restore whole": "[a, zookeeper]", "install --start-empty": "[zookeeper]"} {
 		w.run(t, 1, "zkctl stop --yes -i hosts.yaml; find shop/zkdata shop/zkdatalog -mindepth 1 -delete; zkctl server start --config shop/conf/zoo.cfg", "has no data")
 		w.run(t, 0, "zkctl "+command+" --yes -i hosts.yaml; cat shop/zkdata/myid; zkctl znode ls / -i hosts.yaml", znodes)

@@ -28,10 +28,13 @@ func TestDoctorReportsMemory(t *testing.T) {
 		return strings.Contains(zkctl(t, e.ConnectString(), "doctor", "-o", "json").out, `"`+code+`"`)
 	}
 	ensemble.Eventually(t, "memory-full of the leader, and memory-low of the others", func() bool { return found("memory-full") && found("memory-low") })
+	zkctl(t, e.ConnectString(), "status", "--may-stop", e.Addr(e.Follower()), "--reserve", "1m")
+	_, err := c.Stat(t.Context(), "/zookeeper/zkctl-reserved")
+	check(t, err)
 	for _, path := range made {
 		check(t, c.Delete(t.Context(), path, client.AnyVersion))
 	}
 	ensemble.Eventually(t, "the end of memory-full", func() bool { return !found("memory-full") })
-	_, err := c.Create(t.Context(), "/again", nil)
+	_, err = c.Create(t.Context(), "/again", nil)
 	check(t, err)
 }

@@ -142,12 +142,12 @@ func (pr *Prober) startAdvice(e fourletter.Ensemble) string {
 	return "; if a server has stopped, fix the cause, and run zkctl start --only " + strings.Join(silent, " --only ")
 }
 
-// healthyInItself reports whether the servers are healthy, apart from a conflict with servers outside the ensemble, or too many
-// clients. No wait ends those.
+// healthyInItself reports whether the servers are healthy, apart from a conflict with servers outside the ensemble, too many
+// clients, or too large a tree. No wait ends those.
 func healthyInItself(statuses []fourletter.Status, voters int) bool {
 	own := lists.Map(statuses, func(s fourletter.Status) fourletter.Status {
 		s.Conditions = lists.Filter(s.Conditions, func(c condition.Condition) bool {
-			return c.Code != condition.TwoHistories && c.Code != openfiles.Code
+			return !slices.Contains([]condition.Code{condition.TwoHistories, openfiles.Code, condition.MemoryFull, condition.DiskTooSmall}, c.Code)
 		})
 		return s
 	})
