@@ -136,6 +136,6 @@ printf '[Service]\nWatchdogSec=2s\nTimeoutStopSec=2s\nRestartSec=1s\n' >quick.co
 	w.comesBack(t, h, pid)
 	t.Logf("the watchdog had a hung server back after %v", time.Since(began).Round(time.Millisecond))
 	w.Healthy(t, inv)
-	execIn(t, h, `rm -r /etc/systemd/system/zkctl-$1.service.d && systemctl daemon-reload`, h.Name)
+	execIn(t, h, `rm /etc/systemd/system/zkctl-$1.service.d/quick.conf && systemctl daemon-reload`, h.Name)
 	w.OK(t, "install", "-i", inv, "--yes")
 }

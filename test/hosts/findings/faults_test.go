@@ -337,7 +337,7 @@ func eightSnapshots(t *testing.T, s *scene) {
 // dropIn changes the unit of the server, as with systemctl edit, and restarts it.
 func dropIn(setting string) action {
 	return steps(sh(`line=`+setting+` d=/etc/systemd/system/$unit.service.d; mkdir -p $d
-if [ -n "$line" ]; then printf '[Service]\n%s\n' $line >$d/override.conf; else rm -r $d; fi; systemctl daemon-reload`), restart)
+if [ -n "$line" ]; then printf '[Service]\n%s\n' $line >$d/override.conf; else rm $d/override.conf; fi; systemctl daemon-reload`), restart)
 }
 
 // These actions do not wait for a server that cannot start.
