@@ -78,3 +78,13 @@ func TestHardQuotasOfAnExistingEnsemble(t *testing.T) {
 		t.Errorf("the fourth znode: %v", err)
 	}
 }
+
+// The new servers cannot tell a standalone server without any transaction from an emptied one.
+func TestUnusedServerGetsMembers(t *testing.T) {
+	t.Parallel()
+	dir, ports := t.TempDir(), freePorts(t, 9)
+	three := localInventory(t, dir, 3, ports, "")
+	uninstallAtEnd(t, three)
+	install(t, localInventory(t, dir, 1, ports, ""), nil)
+	install(t, three, nil)
+}

@@ -16,7 +16,7 @@ import (
 
 // A roll ends at the first server that fails with its new files. That server is put back, and the others were not touched.
 func TestFailedRollPutsServerBack(t *testing.T) {
-	d := installedDemo(t, "")
+	d := installedDemo(t, "auth: {servers: {open: true}}\n") // one case brings its own logins
 	d.run(0, "znode create /kept value")
 	jaas := pki.Write(t, d.beside(""), "jaas.conf", []byte(`QuorumServer { org.apache.zookeeper.server.auth.DigestLoginModule required user_zk="x"; };
 QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required username="zk" password="x"; };`))

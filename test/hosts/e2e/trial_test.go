@@ -131,7 +131,7 @@ ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /v
 			if strings.HasPrefix(top, "/run") || strings.HasPrefix(top, "/dev") { // no program runs from there, and there is little room
 				paths = fmt.Sprintf("confDir: %q", top+"/conf")
 			}
-			inv := w.withJobs(t, paths, top+"/backups")
+			inv := w.withJobs(t, paths+", allowVolatile: true", top+"/backups")
 			w.OK(t, "install", "-i", inv, "--yes")
 			says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 			w.jobsWork(t, top+"/backups")

@@ -110,6 +110,7 @@ func hasIdentity(t *testing.T, f *fixture.Fixture, epoch int64, commit string) {
 	if commit == "bddf668" { // it exported ZOOCFG as a path
 		want = append(want, "profile")
 	}
+	want = append(want, "backup schedule", "trial")
 	for _, h := range pulled.Hosts {
 		var steps []string
 		for _, c := range h.Changes {

@@ -18,6 +18,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/plan/action"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/tlsplan"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/pkg/install/safety"
 )
 
 // Roller takes the turns of a stage, and records their results.
@@ -39,6 +40,7 @@ func (r *Roller) roll(ctx context.Context, job spec.Intent, stage plan.Stage) {
 			return
 		}
 	}
+	r.beginHistory(ctx)
 	turns := r.turns(ctx, run, stage)
 	if run.Start(ctx, turns); !slices.ContainsFunc(stage.Turns, isSingle) {
 		return
@@ -53,6 +55,21 @@ func (r *Roller) roll(ctx context.Context, job spec.Intent, stage plan.Stage) {
 		return
 	}
 	run.Take(ctx, turns)
+}
+
+// beginHistory gives a first transaction to a standalone server that gets other members. Without one it would look as empty
+// as they are, and empty servers elect no leader.
+func (r *Roller) beginHistory(ctx context.Context) {
+	unused := func(v inventory.Server) bool {
+		h := r.State.Found[v.Name]
+		return h.Standalone && h.Data == safety.Fresh && r.State.Serving[v.Name]
+	}
+	if len(r.Hosts.Servers) == 1 || !slices.ContainsFunc(r.Hosts.Servers, unused) {
+		return
+	}
+	if c, _, err := r.Prober.Client(ctx, r.Opts.Credentials); err == nil { // a refused login is a transaction, too
+		_ = c.Close() // if that fails, the session expires
+	}
 }
 
 func isSingle(t plan.Turn) bool { return t.Order != roll.AtOnce }

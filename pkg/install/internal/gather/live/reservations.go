@@ -155,6 +155,9 @@ func (b *Book) Release(ctx context.Context) {
 	b.end, b.own = nil, nil
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), bookPatience)
 	defer cancel()
+	if len(b.ask) > 0 { // a turn may have changed the logins, and each refused one leaves a session to expire
+		b.findLogins(ctx, b.ask[0])
+	}
 	_ = b.Prober.Until(ctx, spec.Timeout, func() bool { return b.update(ctx, func() {}) == nil }) // there may be an election; else the lease ends
 }
 
