@@ -281,7 +281,7 @@ func keepFiles(ctx context.Context, m *gather.Machine, v inventory.Server) (*dri
 	}
 	var paths []string
 	for _, o := range names {
-		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.RecordFile(o), spec.UntriedFile(o)}, lists.Map(datadir.Of(o), datadir.MarkFile))
+		paths = slices.Concat(paths, m.Driver(o, m.Systemd(o)).Files(), spec.PurgeFiles(o), spec.BackupFiles(o), []string{spec.BackupDropIn(o), spec.RecordFile(o), spec.UntriedFile(o)}, lists.Map(datadir.Of(o), datadir.MarkFile))
 	}
 	for _, was := range m.InFormerConfDirs(v) {
 		paths = append(paths, was.ConfigFile(), spec.RecordFile(was), spec.UntriedFile(was), spec.BackupJobFile(was), spec.BackupCopyFile(was))

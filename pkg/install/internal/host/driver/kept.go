@@ -123,6 +123,8 @@ func (f *Kept) restoreFile(ctx context.Context, was keptFile) (err error) {
 	switch {
 	case was.onlyMeta:
 		return h.Conn.SetMeta(ctx, was.path, was.meta())
+	case path.Dir(dir) == UnitDir:
+		return f.restoreDropIn(ctx, was)
 	case was.info != nil:
 		err = h.Conn.WriteFile(ctx, was.path, was.data, was.meta())
 	default:
@@ -137,6 +139,20 @@ func (f *Kept) restoreFile(ctx context.Context, was keptFile) (err error) {
 		err = h.Run(ctx, "update-rc.d", name, links)
 	}
 	return err
+}
+
+// restoreDropIn restores a drop-in file together with its directory.
+func (f *Kept) restoreDropIn(ctx context.Context, was keptFile) error {
+	conn, dir := f.h.Conn, path.Dir(was.path)
+	if was.info == nil {
+		err := hostfile.Remove(ctx, conn, was.path)
+		_ = conn.Remove(ctx, dir) // it stays if it has other files
+		return err
+	}
+	if err := conn.MkdirAll(ctx, dir, transport.FileMeta{Mode: 0o755}); err != nil {
+		return err
+	}
+	return conn.WriteFile(ctx, was.path, was.data, was.meta())
 }
 
 // restoreUnits lets systemd read the changed units, and enables those that were enabled.
