@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -52,6 +53,21 @@ func TestEmptiedServersFoundNoEnsemble(t *testing.T) {
 		mustFail(t, errOf(s.Plan(t.Context())), "no running server has data")
 		mustFail(t, errOf(s.PlanAction(t.Context(), StartServers)), "no running server has data")
 		install(t, inv, func(o *Options) { o.StartEmpty = true })
+	}
+}
+
+// Members that have only their logs left are alike. Nothing may advise deleting the data of all but one.
+func TestOnlyTheLogsAreLeft(t *testing.T) {
+	t.Parallel()
+	inv, dir, ports := installLocal(t, 3)
+	must(t, errOf(zkclient.Visit(t, client.Config{Servers: []string{fmt.Sprint("127.0.0.1:", ports[0])}}).Create(t.Context(), "/a", nil)))
+	s := session(t, inv, nil)
+	mustApply(t, s, mustPlanAction(t, s, StopServers))
+	for _, snapshots := range testutil.Glob(t, filepath.Join(dir, "zk*", "zkdata", "version-2"), 3) {
+		must(t, os.RemoveAll(snapshots))
+	}
+	if _, err := session(t, inv, nil).PlanAction(t.Context(), StartServers); err != nil && strings.Contains(err.Error(), "another history") {
+		t.Error(err)
 	}
 }
 

@@ -127,6 +127,9 @@ func (es *Ensemble) ReadHosts() {
 	})
 	for name, h := range es.Found {
 		h.Standalone = es.standalone(name)
+		if rec := es.Records[name]; h.Count == 0 && rec.Started != nil && !rec.Alone && !h.Standalone {
+			h.StandaloneData = false // a member that has lost its snapshots has lost its epochs with them
+		}
 		es.Found[name] = h
 	}
 	es.compareRestored()
