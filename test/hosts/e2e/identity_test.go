@@ -86,10 +86,12 @@ func secondEnsemble(t *testing.T, w *world) {
 	says(t, w.OK(t, "inventory", "pull", "root@"+hosts[0].Addr.String(), "--ensemble", "second").Stdout, "client: 2182")
 	w.OK(t, "stop", "-i", second, "--yes", "--only", hosts[0].Name)
 	says(t, w.Exits(t, 3, "doctor", "-i", second).Stdout, "zkctl-second-"+hosts[0].Name)
+	says(t, w.Exits(t, 1, "restart", "-i", first, "--yes", "--reboot", "--only", hosts[1].Name, "--timeout", "3s").All(), "ensemble second needs this host")
 	w.OK(t, "start", "-i", second)
 	w.wantPIDs(t, pids)
 	w.verify(t, wr, first, hosts...)
 
+	w.OK(t, "restart", "-i", first, "--yes", "--reboot", "--only", hosts[1].Name)
 	w.OK(t, "uninstall", "-i", first, "--yes")
 	says(t, execIn(t, hosts[0], "cat /etc/profile.d/zkctl.sh"), "/var/lib/zkctl/second/conf")
 	says(t, w.OK(t, "plan", "-i", second).Stdout, "nothing to do")

@@ -104,6 +104,9 @@ func (v *visit) prepare(ctx context.Context, runs bool) error {
 	if err == nil && runs {
 		err = v.awaitInhibitors(ctx)
 	}
+	if err == nil {
+		err = v.awaitNeighbours(ctx)
+	}
 	return err
 }
 

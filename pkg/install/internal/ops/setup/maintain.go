@@ -131,7 +131,7 @@ func (mt maintenance) planTurns(p *plan.Plan) {
 			visits = append(visits, turn.Visit{Job: mt.job, On: on, Busy: mt.state(m).Busy(), Changes: stage.Hosts[i].Changes})
 		}
 		if others := in.Gate.Neighbours(m); len(others) > 0 && mt.job.Reboot && !mt.isFinished(m) {
-			p.Notes = append(p.Notes, fmt.Sprintf("the reboot of %s also stops a server of ensemble %s, whose quorum is not checked", m.Name,
+			p.Notes = append(p.Notes, fmt.Sprintf("the reboot of %s also stops a server of ensemble %s", m.Name,
 				humanize.List(lists.Unique(lists.Map(others, func(o gate.Installation) string { return o.Ensemble })))))
 		}
 	}
