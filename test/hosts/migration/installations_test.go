@@ -23,6 +23,8 @@ echo '0 1 1 1 * root tar cf /root/zk.tar /var/lib/zookeeper' >/etc/cron.d/save`)
 	j.everywhere("test ! -e /etc/zkctl")
 
 	j.sh("sed -i 's|/var/lib/zkctl/|/var/lib/zookeeper/zkctl/|; s/user: zkctl/user: zookeeper/' hosts.yaml")
+	j.expect(1, "migrate --yes "+strings.Join(accept, " "), "are in memory")
+	j.sh(`sed -i 's/^paths:/&\n  allowVolatile: true/' hosts.yaml`) // the tmpfs stands for a disk
 	j.expect(0, "migrate --yes "+strings.Join(accept, " "), "kafka.service keeps running")
 	j.everywhere("if systemctl stop zookeeper; then exit 1; fi")
 	j.expect(0, "migrate --finish --yes", "Do not delete Apache's directories on h1")

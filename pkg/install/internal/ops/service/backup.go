@@ -1,6 +1,7 @@
 package service
 
 import (
+	"bytes"
 	"fmt"
 	"path"
 	"slices"
@@ -78,7 +79,8 @@ func dropIn(p *ops.Planner, v inventory.Server, files templates.Backup) {
 	}
 	file, text := spec.BackupDropIn(v), files.ServerDropIn()
 	disk := p.Machine.PlaceOf(v.Backup.Dir).Mount
-	if text == nil || v.IsApache() || !slices.ContainsFunc(datadir.Of(v), func(dir string) bool { return p.Machine.PlaceOf(dir).Mount == disk }) {
+	shares := slices.ContainsFunc(datadir.Of(v), func(dir string) bool { return p.Machine.PlaceOf(dir).Mount == disk })
+	if text == nil || v.IsApache() || !shares && !bytes.Equal(p.Machine.Read(file), text) { // a new mount alone is no drift
 		removeDropIn(p, v)
 		return
 	}
