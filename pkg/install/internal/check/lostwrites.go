@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/plan"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/install/safety"
@@ -28,12 +29,22 @@ func (j judge) lostWrites() error {
 			continue
 		}
 		if statuses := j.Prober.StatusesNow(); statuses != nil {
-			if why := apache.LostWrites(v.Name, statuses[i].Mntr.Int); why != "" {
+			if why := apache.LostWrites(v.Name, statuses[i].Mntr.Int); why != "" && !j.onlyLostLeaders(v, statuses[i]) {
 				return &problem.Problem{Op: "stop", On: v.Name, Err: &UnsafeError{Kind: safety.Stop, Why: why}, Do: j.copyFromOthers(i, statuses)}
 			}
 		}
 	}
 	return nil
+}
+
+// onlyLostLeaders reports whether a server's log shows that none of its unrecoverable errors was a failed write. In some
+// releases, a thread dies at many changes of the leader, when it acknowledges what it has logged (ZOOKEEPER-4409).
+func (j judge) onlyLostLeaders(v inventory.Server, st fourletter.Status) bool {
+	count, _ := st.Mntr.Int(apache.FatalErrorsKey)
+	m := j.Hosts.ConnectedTo(v)
+	logged := gather.Ask(m, "fatal errors of "+v.Name, m.Apache(v).FatalErrors)
+	first := len(logged) - int(count) // those before are of earlier runs
+	return first >= 0 && !slices.ContainsFunc(logged[first:], func(line string) bool { return !strings.Contains(line, "NullPointerException") })
 }
 
 // copyFromOthers returns the steps after which the files of a server have all writes.

@@ -60,6 +60,7 @@ type world struct {
 	closed   []string         // servers whose quorum port no other one reaches
 	patching string           // the server on whose host a command of an interrupted roll runs
 	goesDown bool             // or has ended, and scheduled a reboot
+	fatal    []string         // the exceptions in the log of every Apache server
 	statuses []fourletter.Status
 }
 
@@ -155,6 +156,8 @@ func unrecoverable(count string, isApache bool) func(*world) {
 	}
 }
 
+func logs(exceptions ...string) func(*world) { return func(w *world) { w.fatal = exceptions } }
+
 // expired gives zk2 a managed certificate that has expired itself, or whose authority has.
 func expired(itself bool) func(*world) {
 	return func(w *world) {
@@ -231,6 +234,9 @@ var tables = map[string][]row{
 		when("the only voter", "zkctl znode export", unrecoverable("1", true), func(w *world) {
 			w.Hosts.Servers[0].Role, w.Hosts.Servers[2].Role = inventory.Observer, inventory.Observer
 		}),
+		when("changes of the leader", "", unrecoverable("2", true), logs("java.io.IOException", "NullPointerException", "NullPointerException")),
+		when("and a failed write", "may lack writes", unrecoverable("2", true), logs("java.io.IOException", "NullPointerException")),
+		when("a rotated log", "may lack writes", unrecoverable("2", true), logs("NullPointerException")),
 		when("it keeps running", "", unrecoverable("1", true), noRestart),
 		when("zkctl's server", "", unrecoverable("1", false)),
 	},
@@ -516,6 +522,7 @@ func (w *world) giveFacts() {
 		gather.Ask(m, fmt.Sprint("process ", v.Name, false, v.Paths, v.Service.Name, false), known(driver.Process{PID: 7, Argv: []string{driver.LogFile(v)}}))
 		gather.AskAbout(m, "root "+v.Name, func(context.Context, int) (bool, error) { return false, nil }, 7)
 		gather.Ask(m, "logout", known(w.logout))
+		gather.Ask(m, "fatal errors of "+v.Name, known(w.fatal))
 		storage := transport.Script("find the file systems of the data", hostfact.StorageScript, v.Paths.DataDir, v.Paths.DataLogDir, v.Backup.Dir)
 		gather.Ask(m, fmt.Sprintf("%q", storage), known(fmt.Sprintf("dataDir\t%s\t%[1]s\ntemporary\t/tmp\t/tmp\n", v.Paths.DataDir)))
 		gather.AskFleet(w.Hosts, "clients "+v.Name, known(2))

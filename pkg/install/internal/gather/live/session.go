@@ -176,7 +176,7 @@ func (pr *Prober) Logins(ctx context.Context, v inventory.Server, creds spec.Cre
 	if u, ok := v.Auth.User(v.Auth.SuperUser); ok {
 		v.Auth.Login = inventory.AuthLogin{User: u.Name}
 	}
-	sasl, err := login.FromInventory(ctx, v)
+	sasl, err := login.FromInventory(ctx, v, pr.Hosts.Servers...)
 	switch {
 	case err != nil && len(out) > 0:
 		return out, nil

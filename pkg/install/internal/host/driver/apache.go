@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -350,6 +351,16 @@ func (Apache) PlanRemoval(Plan) {}
 // apacheComplaint prints the last warning or error in the file $1, or else in the journal of the unit $2.
 const apacheComplaint = `if [ -n "$1" ]; then tail -n 1000 "$1"; elif [ -n "$2" ]; then journalctl -q --no-pager -o cat -n 1000 -u "$2"; fi 2>/dev/null |
   grep -E ' (WARN|ERROR|FATAL) |^(Caused by: )?[a-z]+([.][A-Za-z0-9_$]+)+(Exception|Error)|^Error|^Exception in thread' | grep -v 'Exiting JVM with code' | tail -n 1; :`
+
+// apacheFatal prints the exception of each unrecoverable error in the file $1, or else in the journal of the unit $2.
+const apacheFatal = `if [ -n "$1" ]; then tail -c 268435456 "$1"; elif [ -n "$2" ]; then journalctl -q --no-pager -o cat -n 1000000 -u "$2"; fi 2>/dev/null |
+  sed -n '/Severe unrecoverable error/{n;p;}' | cut -c 1-200; :`
+
+// FatalErrors returns the exceptions that have ended threads of the server, oldest first, as far as its log has them.
+func (a Apache) FatalErrors(ctx context.Context) ([]string, error) {
+	text, err := a.Host.Output(ctx, transport.Script("read the log", apacheFatal, a.Server.Apache.Log, a.unit())...)
+	return slices.Collect(strings.Lines(text)), err
+}
 
 // LastComplaint implements [Driver].
 func (a Apache) LastComplaint(ctx context.Context) string {
