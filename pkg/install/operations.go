@@ -26,7 +26,7 @@ func (s *Session) Plan(ctx context.Context) (Plan, error) {
 	if err := s.hosts.Decide(ctx, func() { setup.CheckBesideApache(s.inputs()) }); err != nil {
 		return Plan{}, err
 	}
-	plan, err := s.plan(ctx, setup.BesideApache(s.hosts, setup.Installation(spec.Mode{NewDefaults: true, SetsAside: s.opts.Revert || s.gate.Identity.KnowsFiles()})))
+	plan, err := s.plan(ctx, setup.BesideApache(s.hosts, setup.Installation(spec.Mode{NewDefaults: true, TakesOver: s.opts.TakeOver, SetsAside: s.opts.Revert || s.gate.Identity.KnowsFiles()})))
 	if slices.ContainsFunc(s.hosts.Servers, inventory.Server.IsApache) {
 		plan.Notes = append(plan.Notes, "hosts with engine: apache get only zkctl and its purge; zkctl migrate replaces their servers, and applies the other settings")
 	}

@@ -29,7 +29,7 @@ func TestUnlistedLeader(t *testing.T) {
 	s.Expect(t, 0, line("leader move h5 --yes"))
 	s.write(t, s.to(s))
 	harness.Exec(t, s.Named(t, "h5"), failConfigOnce)
-	s.Expect(t, 1, line("install --yes"), "h2: 2 of 2 changes done", "h5: 0 of 2 changes done")
+	s.Expect(t, 1, line("install --yes"), "restart server h2", "h5: its former files were put back")
 	s.write(t, s.from)
 	s.Expect(t, 0, line("leader move h4 --yes"))
 	s.write(t, s.to(s))

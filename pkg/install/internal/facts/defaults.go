@@ -88,7 +88,8 @@ func keepsClientLogins(v inventory.Server) bool {
 // generate makes a generated password the goal, if the inventory leaves that to zkctl. A repair does not introduce one.
 func (a *Logins) generate(es *Ensemble, how spec.Mode, ensembleID string) {
 	installed := slices.ContainsFunc(es.Hosts.Servers, func(v inventory.Server) bool { return es.Found[v.Name].Conf.File != "" })
-	if a.Generated = es.HasGeneratedPassword() || es.wantsPassword() && (how.NewDefaults || !installed); !a.Generated {
+	besideOld := how.TakesOver && len(es.Serving) > 0 // those servers have no password
+	if a.Generated = es.HasGeneratedPassword() || es.wantsPassword() && !besideOld && (how.NewDefaults || !installed); !a.Generated {
 		return
 	}
 	login := authplan.Login{User: authplan.ServerUser}

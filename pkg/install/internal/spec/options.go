@@ -55,6 +55,7 @@ type Mode struct {
 	MayInterrupt bool     // restarts may interrupt the service
 	NewDisks     []string // servers that are to start empty, wherever their data was
 	NewDefaults  bool     // an installed ensemble gets a generated password, if it lacks one
+	TakesOver    bool     // servers of another installation may still serve
 	NewPassword  bool     // a generated password is replaced, because a host leaves with its copy
 	Repairs      bool     // the servers keep their passwords, so those of the inventory are not needed
 	SetsAside    bool     // servers that return after a recovery give up their data
