@@ -107,8 +107,8 @@ func hasIdentity(t *testing.T, f *fixture.Fixture, epoch int64, commit string) {
 	}
 	pulled := testutil.JSON[install.Plan](t, []byte(plan(file)))
 	want := []string{"logins", "configuration"}
-	if commit == "bddf668" { // it exported ZOOCFG as a path
-		want = append(want, "profile")
+	if commit == "bddf668" { // it exported ZOOCFG as a path, and its inventory has no keepFor
+		want = append(want, "profile", "purge schedule")
 	}
 	want = append(want, "backup schedule", "trial")
 	for _, h := range pulled.Hosts {
