@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"path"
 	"regexp"
-	"strconv"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
