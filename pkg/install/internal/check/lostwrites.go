@@ -38,7 +38,7 @@ func (j judge) lostWrites() error {
 }
 
 // onlyLostLeaders reports whether a server's log shows that none of its unrecoverable errors was a failed write. In some
-// releases, a thread dies at many changes of the leader, when it acknowledges what it has logged (ZOOKEEPER-4409).
+// releases, a thread dies at many changes of the leader, when it acknowledges what it has logged.
 func (j judge) onlyLostLeaders(v inventory.Server, st fourletter.Status) bool {
 	count, _ := st.Mntr.Int(apache.FatalErrorsKey)
 	m := j.Hosts.ConnectedTo(v)
