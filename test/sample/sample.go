@@ -14,6 +14,8 @@ import (
 const (
 	// SeedVariable names the environment variable with the seed of the commit, a decimal number.
 	SeedVariable = "ZKCTL_TEST_SEED"
+	// FullVariable names the environment variable that ends all rotations.
+	FullVariable = "ZKCTL_TEST_FULL"
 
 	// CaseAttr is the attribute of a test that can run without its siblings. Its value is one of the kinds below.
 	CaseAttr = "case"
@@ -80,6 +82,25 @@ func Seed() uint64 {
 		panic(SeedVariable + "=" + text + " is not a decimal number")
 	}
 	return seed
+}
+
+// Full reports whether tests run whole products of their cases, and not only those whose turn it is.
+func Full() bool { return os.Getenv(FullVariable) != "" }
+
+// Turn returns which of n alternatives a name has with this [Seed]. With n seeds in a row, it has each once.
+func Turn(name string, n int) int {
+	hash := fnv.New64a()
+	hash.Write([]byte(name))
+	return int((hash.Sum64()>>32 + Seed()) % uint64(n))
+}
+
+// Rotate skips a case unless it has its turn, or the run is [Full]. Of the cases that pass 0, 1, 2 and so on as i, every
+// nth has its turn.
+func Rotate(t testing.TB, i, n int) {
+	t.Helper()
+	if !Full() && (uint64(i)+Seed())%uint64(n) != 0 {
+		t.Skip("it has its turn with another seed: set " + FullVariable + "=1")
+	}
 }
 
 // OneIn reports true for about one of n names. The choice changes with [Seed].
