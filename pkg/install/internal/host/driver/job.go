@@ -91,7 +91,8 @@ var ErrRunning = errors.New("it is running")
 // Try starts a job as its unit or its hook does, but as a trial: see package trial. It may return a warning instead of an error.
 func (h Host) Try(ctx context.Context, j Job) (warning string, err error) {
 	warning, err = h.try(ctx, j)
-	if p, ok := errors.AsType[*problem.Problem](err); ok && j.Optional && ctx.Err() == nil {
+	says := ctx.Err() == nil && !errors.Is(err, transport.ErrConnectionLost) // otherwise nothing is known about the job
+	if p, ok := errors.AsType[*problem.Problem](err); ok && j.Optional && says {
 		return fmt.Sprintf("%s will fail: %v; %s", j.What, p.Err, strings.TrimSuffix(p.Do, triesAgain)), nil
 	}
 	return warning, err
@@ -125,6 +126,8 @@ func (h Host) try(ctx context.Context, j Job) (warning string, err error) {
 		if err = fmt.Errorf("it did not end within %v", trialLimit); j.Unit != "" { // else it would run in earnest later
 			err = errors.Join(err, h.Run(ctx, "systemctl", "stop", "--no-block", j.Unit+".service"))
 		}
+	case errors.Is(err, transport.ErrConnectionLost):
+		return "", err
 	case !exited:
 	case exit.Code == tooOld:
 		return fmt.Sprintf("%s was not tried, because %s is of a release without trials", j.What, j.Server.Paths.Binary), nil

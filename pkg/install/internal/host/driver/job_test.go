@@ -1,6 +1,8 @@
 package driver
 
 import (
+	"context"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -53,6 +55,23 @@ func TestTryNeedsProgramWithTrials(t *testing.T) {
 		testutil.Must(t, err)
 		if ran, _ := os.ReadFile(dir + "/ran"); tried && string(ran) != "yes\n" || !tried && ran != nil || strings.Contains(warning, "was not tried") == tried {
 			t.Errorf("with the help %q: the job wrote %q, and the warning is %q", help, ran, warning)
+		}
+	}
+}
+
+// A lostHost has lost its connection.
+type lostHost struct{ transport.Host }
+
+func (lostHost) Run(context.Context, transport.Command) (transport.Result, error) {
+	return transport.Result{}, transport.ErrConnectionLost
+}
+
+func TestLostConnectionIsNoFailedTrial(t *testing.T) {
+	h := Host{Conn: lostHost{transport.Local("zk1", nil)}}
+	for _, hook := range []Hook{HookInit, HookCron, HookCrontab} {
+		warning, err := h.Try(t.Context(), Job{What: "the backup", Optional: true, Hook: hook})
+		if warning != "" || !errors.Is(err, transport.ErrConnectionLost) || strings.Contains(err.Error(), "see why") {
+			t.Errorf("%v: the warning is %q, and the error %v", hook, warning, err)
 		}
 	}
 }
