@@ -21,9 +21,13 @@ FAST := GOGC=400
 TESTFLAGS := -exec 'env -u GOGC' -vet=off -count=1
 
 # The commands of the suites, and the defaults of DURATION, SEEDS and the like, are in tools/runner/suites.go.
-# $(call runner,COMMAND,TARGETS) makes the targets after the runner has hashed the source.
+# $(call runner,COMMAND,TARGETS) makes the targets once the runner has accepted its command line.
 runner = bin/test/runner $(1) -prepare 'make --no-print-directory $(2)' $(if $(SEED),-seed '$(SEED)') \
-  $(if $(RECORD),-record='$(RECORD)') $(if $(PKGS),-packages '$(PKGS)')
+  $(if $(PKGS),-packages '$(PKGS)')
+# FULL=1 runs all cases of a suite, and not only those whose turn it is.
+ifdef FULL
+export ZKCTL_TEST_FULL := 1
+endif
 # Suites with all their cases test the program as it is released. The tiers save the time to compile it twice.
 RELEASED := test-binary TEST_PGO=$(PGO)
 ALL_DEPS := test-deps ZKCTL_TEST_TIER=all
@@ -66,13 +70,13 @@ test-sample: runner ## cases that test-integration has left out, for MINUTES (4)
 verify: runner ## lint, and the suites that the change since BASE concerns; 15 minutes (root on Debian)
 	@$(call runner,verify,test-deps test-binary) $(if $(BASE),-base '$(BASE)')
 
-qualify: runner ## all suites, or SUITES, with every case; continues after an interruption; 15 hours or more on two cores (root on Debian)
-	@$(call runner,qualify,$(ALL_DEPS) $(RELEASED)) $(SUITES)
+qualify: runner ## all suites, or SUITES, on one commit; four hours; continues after an interruption, and with RESUME=yes after a fix (root on Debian)
+	@$(call runner,qualify,$(ALL_DEPS) $(RELEASED)) $(if $(RESUME),-resume '$(RESUME)') $(SUITES)
 
-test-status: runner ## for each suite: passed, flaky, failed, stale or never run
+test-status: runner ## the report of the last make qualify, and how many commits came after it
 	@bin/test/runner status
 
-test-all: runner ## like qualify, but from the beginning and without recording (root on Debian)
+test-all: runner ## the same suites, or SUITES, on the files as they are and without a report; FULL=1 runs all their cases (root on Debian)
 	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -name all $(SUITES)
 
 runner: bin/test/runner
@@ -90,12 +94,8 @@ test-deps: ## install the Debian packages that the integration tier needs (root)
 test-jars: test-deps ## download the Java programs of the integration tier now, and not during its tests
 	ZKCTL_TEST_TIER=integration $(FAST) go test $(TESTFLAGS) -p 1 -timeout 30m -run '^TestJars$$' $$(grep -rl --include='*_test.go' '^func TestJars(' ./test | xargs dirname)
 
-.PHONY: race-packages race-servers
 race: runner ## the packages, and servers under kills, under the race detector (root on Debian)
-	@$(call runner,run,test-deps test-binary) -name race race-packages race-servers
-
-race-packages race-servers: runner
-	@$(call runner,run,test-deps test-binary) -name $@ $@
+	@$(call runner,run,test-deps test-binary) -name race race race-servers
 
 # golangci-lint leaves out the lines that this commit had.
 LINT_SINCE := bddf668
@@ -116,37 +116,32 @@ lint-new:
 	$(FAST) bin/golangci-lint run --allow-parallel-runners --issues-exit-code=0 --show-stats=false --output.json.path=bin/lint.json
 	go run ./tools/lint $(LINT_SINCE) bin/lint.json
 
-# Each of these targets runs the suite of its name with all cases, and the suites in WITH_name.
-ON_DEBIAN := e2e nemesis undo migration operations operators findings host-faults applications vm faults stability matrix mutants
-WITH_e2e          := lifecycle maintenance
-WITH_operations   := upgrades reconfigs
-WITH_applications := speed
-WITH_matrix       := curator
-.PHONY: $(ON_DEBIAN) checker soak simulate fuzz
+# Each of these targets runs the suite of its name, and prints the output of its tests.
+ON_DEBIAN := e2e operations findings migration operators vm matrix applications curator faults nemesis undo mutants
+ANYWHERE  := checker soak simulation fuzz
+.PHONY: $(ON_DEBIAN) $(ANYWHERE)
 $(ON_DEBIAN): runner
-	$(if $(filter-out busy slow-link snapshots,$(CASE)),$(error CASE=$(CASE) is unknown: use busy, slow-link or snapshots))
-	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $@ $(WITH_$@)
+	@$(call runner,run,$(ALL_DEPS) $(RELEASED)) -v -name $@ $@
 
-checker soak simulate fuzz: runner
-	@$(call runner,run,$(RELEASED)) -v -name $@ $(@:simulate=simulation)
+$(ANYWHERE): runner
+	@$(call runner,run,$(RELEASED)) -v -name $@ $@
 
 e2e: ## end to end on real hosts in network namespaces (root)
-checker: ## linearizability under leader kills and partitions, for DURATION (60s); 200 restarts in place
-nemesis: ## hosts that lose power, network, disk space and the right time under clients, for DURATION (10m; root) on HOSTS (3) booted by INIT (plain)
+operations: ## install, remove, upgrade, restore, migrate and others, each interrupted by a fault (root)
+findings: ## cause each finding of zkctl doctor, and faults from public reports; run the commands that it suggests (root)
+migration: ## adopt, migrate, reboot and go back under load, for layouts and releases of Apache ZooKeeper (root)
+operators: ## random commands, old inventories and failing hosts for two ensembles: one seed of each kind, or SEEDS (root)
+vm: ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (4) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
+matrix: ## mixtures with servers of Apache's 3.4, 3.8 and 3.9, and its releases since 3.4.6
+applications: ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; with FULL=1, their speed too (root)
+curator: ## Curator's own tests of its recipes
+faults: ## a server loses power, freezes, or has a bad link or a hung disk; slow ones cause no election for DURATION (1m; root)
+nemesis: ## hosts that lose power, network, disk space and the right time under clients, for DURATION (4m; root) on HOSTS (3) booted by INIT (plain)
 undo: ## delete 100,000 znodes on real hosts under load, find the delete and undo it within a minute (root)
-migration: ## adopt, migrate, reboot and go back under load, for each layout and release of Apache ZooKeeper (root)
-operations: ## install, remove, upgrade, restore, migrate and others, each interrupted in five ways (root), on hosts booted by INIT (plain)
-operators: ## random commands, old inventories and failing hosts for two ensembles, for SEEDS (10; root), and a fifth as many each with migrations, with logins and with sick hosts
-soak: ## changing values, sessions, watches and leaders for DURATION (1h): do memory, goroutines, files and disk use level off?
-findings: ## each finding of zkctl doctor: cause it on hosts, run the commands that it suggests (root)
-host-faults: ## faults from public reports on hosts: zkctl must name the cause, or be right that it does no harm (root)
-applications: ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; speed beside Apache ZooKeeper (root)
-vm: ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (20) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
-faults: ## one of three or five servers loses power, freezes, or has a bad link or a hung disk (root)
-stability: ## no election for DURATION (3m; root) in CASE: busy, slow-link or snapshots; without it, in each
-simulate: ## whole ensembles on a clock, network and disks that fail, for SEEDS (2000)
-matrix: ## every mixture with servers of Apache's 3.4, 3.8 and 3.9, each release since 3.4.6, and Curator's tests; about two hours
 mutants: ## break the code on purpose, one way after the other: do the tests notice?
+checker: ## linearizability under leader kills and partitions, for DURATION (30s); 100 restarts in place
+soak: ## changing values, sessions, watches and leaders for DURATION (30m): do memory, goroutines, files and disk use level off?
+simulation: ## whole ensembles on a clock, network and disks that fail, for SEEDS (2000)
 fuzz: ## each fuzz target for FUZZTIME (5s)
 
 bench: ## Go benchmarks, then docs/reference/benchmarks.md: zkctl compared with Apache ZooKeeper and etcd, about 25 minutes for the page on a quiet machine

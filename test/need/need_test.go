@@ -34,13 +34,8 @@ func ending(t *testing.T, look lookup, name string) string {
 	return r.ended
 }
 
-func setTier(t *testing.T, tier, all string) {
-	t.Setenv("ZKCTL_TEST_TIER", tier)
-	t.Setenv("ZKCTL_TEST_ALL", all)
-}
-
 func TestBasicTierIgnoresWhatIsInstalled(t *testing.T) {
-	setTier(t, "", "")
+	t.Setenv("ZKCTL_TEST_TIER", "")
 	for name, look := range map[string]lookup{"sh": Program, "need.go": File, "sys": Python, "zkctl_absent": Program} {
 		if got := ending(t, look, name); got != "skip "+LeftOut {
 			t.Errorf("%s: %q, want a skip", name, got)
@@ -49,8 +44,8 @@ func TestBasicTierIgnoresWhatIsInstalled(t *testing.T) {
 }
 
 func TestMissingFailsInOtherTiers(t *testing.T) {
-	for _, env := range [][2]string{{"integration", ""}, {"all", ""}, {"", "1"}} {
-		setTier(t, env[0], env[1])
+	for _, env := range []string{"integration", "all"} {
+		t.Setenv("ZKCTL_TEST_TIER", env)
 		for _, look := range []lookup{Program, File, Python} {
 			got := ending(t, look, "zkctl_absent")
 			if !strings.HasPrefix(got, "fail") || !strings.Contains(got, "zkctl_absent") || !strings.Contains(got, "install its-package") {
@@ -64,7 +59,7 @@ func TestMissingFailsInOtherTiers(t *testing.T) {
 }
 
 func TestUnknownTier(t *testing.T) {
-	setTier(t, "integraton", "")
+	t.Setenv("ZKCTL_TEST_TIER", "integraton")
 	defer func() {
 		if got := fmt.Sprint(recover()); !strings.Contains(got, "integraton is unknown") {
 			t.Errorf("got %s, want a panic that names the tier", got)

@@ -19,11 +19,11 @@ const (
 // LeftOut is what a test prints when it is skipped because it belongs to the integration tier.
 const LeftOut = "in the integration tier: run make test-integration, or set ZKCTL_TEST_TIER=integration"
 
-// Current returns the tier that ZKCTL_TEST_TIER names. ZKCTL_TEST_ALL=1 is the same as ZKCTL_TEST_TIER=all.
+// Current returns the tier that ZKCTL_TEST_TIER names.
 // It panics on an unknown name, because a run must not pass without the tests that were asked for.
 func Current() Tier {
 	switch name := os.Getenv("ZKCTL_TEST_TIER"); {
-	case name == "all" || os.Getenv("ZKCTL_TEST_ALL") != "":
+	case name == "all":
 		return TierAll
 	case name == "integration":
 		return TierIntegration

@@ -1,5 +1,5 @@
 // Package sample marks the cases of long suites. The integration tier runs those that are not omitted. The runner
-// then tries some of the others, in an order that follows from the commit, and make qualify runs all of them.
+// then tries some of the others, in an order that follows from the commit, and make qualify runs all whose turn it is.
 package sample
 
 import (

@@ -5,10 +5,10 @@
 //	runner sample      [FLAG...] [SUITE...]               some of the cases that the fixed parts leave out
 //	runner verify      [FLAG...]                          what a change concerns
 //	runner run         [FLAG...] [SUITE...]               whole suites
-//	runner qualify     [FLAG...] [SUITE...]               the same, continued after an interruption
-//	runner status                                         the latest result of each suite
+//	runner qualify     [FLAG...] [SUITE...]               the same on one commit, with a report; it continues after an interruption
+//	runner status                                         that report
 //
-// It starts long packages first, limits the heavy ones that run at once, and reports each package as it ends. Its
+// It limits the jobs that run at once, and reports each package as it ends. Its
 // last lines, which it also writes to bin/test/NAME.txt, have the slowest packages and the failed and flaky tests. All
 // events of go test are in bin/test/NAME.json. It never runs a failed test again.
 //
@@ -48,16 +48,17 @@ func main() {
 
 // options are the command line.
 type options struct {
-	command         string
-	name            string // of the reports
-	prepare         string
-	seed            string
-	base            string
-	packages        string
-	minutes         float64
-	cases           int
-	record, verbose bool
-	args            []string // suites, or flags of go test
+	command  string
+	name     string // of the reports
+	prepare  string
+	seed     string
+	base     string
+	packages string
+	minutes  float64
+	cases    int
+	resume   string
+	verbose  bool
+	args     []string // suites, or flags of go test
 }
 
 // parse accepts only the flags that the command uses.
@@ -71,9 +72,8 @@ func parse(args []string) (o options, err error) {
 	flags := flag.NewFlagSet(o.command, flag.ContinueOnError)
 	if !is("status") {
 		flags.StringVar(&o.name, "name", o.command, "the name of the reports")
-		flags.StringVar(&o.prepare, "prepare", "", "a shell command that builds the program, after the inputs have been hashed")
+		flags.StringVar(&o.prepare, "prepare", "", "a shell command that builds the program, once the command line is accepted")
 		flags.StringVar(&o.seed, "seed", "", "the seed, instead of that of the commit")
-		flags.BoolVar(&o.record, "record", is("verify", "qualify"), "write the results to "+resultsFile)
 	}
 	if is("test", "integration", "run") {
 		flags.StringVar(&o.packages, "packages", "", "only these packages, such as './pkg/... ./cmd/zkctl'")
@@ -81,6 +81,8 @@ func parse(args []string) (o options, err error) {
 	switch o.command {
 	case "run":
 		flags.BoolVar(&o.verbose, "v", false, "print the output of the tests as it comes")
+	case "qualify":
+		flags.StringVar(&o.resume, "resume", "", "yes continues the qualification of an earlier commit, and no begins a new one")
 	case "verify":
 		flags.StringVar(&o.base, "base", "", "the commit before the change, instead of the merge base with the upstream branch")
 	case "sample":
@@ -96,19 +98,29 @@ func parse(args []string) (o options, err error) {
 	if o.minutes < 0 || o.cases < 0 {
 		return o, errors.New("-minutes and -cases cannot be negative")
 	}
+	if !slices.Contains([]string{"", "yes", "no"}, o.resume) {
+		return o, fmt.Errorf("RESUME=%s is unknown: use yes or no", o.resume)
+	}
 	return o, nil
 }
 
 // A runner is one run of a command.
 type runner struct {
 	options
-	table   []suite
-	src     *source
-	out     io.Writer
-	events  io.Writer
-	began   time.Time
-	results []*result
-	remarks []string // for the summary
+	table     []suite
+	src       source
+	out       io.Writer
+	events    io.Writer
+	eventFile *os.File
+	seedGiven bool
+	began     time.Time
+	deadline  time.Time // no job starts later; may be zero
+	results   []*result
+	remarks   []string // for the summary
+
+	// Only qualify has these.
+	commit string
+	report *report
 }
 
 func run(ctx context.Context, table []suite, args []string, out io.Writer) error {
@@ -116,29 +128,19 @@ func run(ctx context.Context, table []suite, args []string, out io.Writer) error
 	if err != nil {
 		return err
 	}
-	r := &runner{options: o, table: table, out: &lockedWriter{to: out}, began: time.Now()}
-	if r.src, err = readSource(); err != nil {
-		return err
-	}
+	r := &runner{options: o, table: table, out: &lockedWriter{to: out}, began: time.Now(), seedGiven: o.seed != ""}
 	if o.command == "status" {
 		return r.status()
+	}
+	if r.src, err = readSource(); err != nil {
+		return err
 	}
 	if r.seed, err = chooseSeed(o.seed); err != nil {
 		return err
 	}
-	if o.record { // a damaged file should not come to light only after hours
-		if _, err := readResults(); err != nil {
-			return err
-		}
-	}
-	if err := os.MkdirAll(reports, 0o755); err != nil {
+	if err := r.openEvents(); err != nil {
 		return err
 	}
-	events, err := openEvents(filepath.Join(reports, o.name+".json"), o.command == "qualify")
-	if err != nil {
-		return err
-	}
-	r.events = &lockedWriter{to: events}
 	switch o.command {
 	case "test":
 		err = r.runTier(ctx, basic)
@@ -148,18 +150,26 @@ func run(ctx context.Context, table []suite, args []string, out io.Writer) error
 		err = r.runSample(ctx)
 	case "verify":
 		err = r.verify(ctx)
+	case "qualify":
+		err = r.qualify(ctx)
 	default:
 		err = r.runWhole(ctx)
 	}
-	return errors.Join(err, ctx.Err(), events.Close(), r.summarize(err == nil))
+	return errors.Join(err, ctx.Err(), r.eventFile.Close(), r.summarize(err == nil || errors.Is(err, errFailed)))
 }
 
-// openEvents opens the log of events. That of an interrupted run is kept if the run continues.
-func openEvents(file string, continues bool) (*os.File, error) {
-	if left, _ := os.ReadDir(progressDir); continues && len(left) > 0 {
-		return os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+// openEvents opens the log of events. That of a qualification is kept until the next one begins.
+func (r *runner) openEvents() (err error) {
+	mode := os.O_WRONLY | os.O_CREATE | os.O_APPEND
+	if r.command != "qualify" {
+		mode |= os.O_TRUNC
 	}
-	return os.Create(file)
+	if err := os.MkdirAll(reports, 0o755); err != nil {
+		return err
+	}
+	r.eventFile, err = os.OpenFile(filepath.Join(reports, r.name+".json"), mode, 0o644)
+	r.events = &lockedWriter{to: r.eventFile}
+	return err
 }
 
 // summarize prints the last lines, and returns errFailed if a job has failed.
@@ -178,36 +188,32 @@ func (r *runner) summarize(started bool) error {
 
 func (r *runner) remark(line string) { r.remarks = append(r.remarks, line) }
 
-// row returns the place of a suite in the table.
-func (r *runner) row(name string) int {
-	return slices.IndexFunc(r.table, func(s suite) bool { return s.name == name })
-}
-
-// runTier runs the fixed parts of the suites in a tier.
-func (r *runner) runTier(ctx context.Context, tier tier) error {
-	done := &record{Source: r.src.hash(everything), Passed: map[string][]string{}}
-	if tier == integration && !done.load() {
-		fmt.Fprintln(r.out, "make test has not run on this source, so its tests run too.")
+// runTier runs the fixed parts of the suites in a tier. The integration tier leaves out only what make test has passed in
+// full on the same commit, so no test can fall between the tiers.
+func (r *runner) runTier(ctx context.Context, tier tier) (err error) {
+	commit, _ := frozenCommit() // without one, nothing is left out
+	file, done := filepath.Join(reports, "passed-"+commit), testList{}
+	if tier == integration && commit != "" {
+		if done, err = readList(file); err != nil {
+			return err
+		}
 	}
 	var tasks []*task
 	for _, s := range r.table {
 		if s.tier <= tier {
-			tasks = append(tasks, r.newTask(s, tier, done.Passed, r.args))
+			tasks = append(tasks, r.newTask(s, tier, done, r.args))
 		}
 	}
 	if err := r.checkPackages(tasks); err != nil {
 		return err
 	}
-	if tier == integration {
-		return r.runTasks(ctx, tasks, slots)
-	}
-	if err := r.runTasks(ctx, tasks, slots+1); err != nil { // these tests wait more than they compute
+	if err := r.runTasks(ctx, tasks); err != nil || tier == integration {
 		return err
 	}
 	for _, result := range r.results {
-		done.Passed[result.dir] = append(done.Passed[result.dir], result.complete()...)
+		done[result.dir] = append(done[result.dir], result.complete()...)
 	}
-	return save(recordFile, done)
+	return done.save(file)
 }
 
 // runWhole runs the named suites with all their cases.
@@ -223,7 +229,7 @@ func (r *runner) runWhole(ctx context.Context) error {
 	if err := r.checkPackages(tasks); err != nil {
 		return err
 	}
-	return r.runTasks(ctx, tasks, slots)
+	return r.runTasks(ctx, tasks)
 }
 
 // named returns the suites on the command line, or all if it has none.

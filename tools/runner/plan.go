@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -24,17 +23,16 @@ const (
 	binaryVariable = "ZKCTL_TEST_BINARY"
 	tierVariable   = "ZKCTL_TEST_TIER"
 	seedVariable   = "ZKCTL_TEST_SEED"
+	fullVariable   = "ZKCTL_TEST_FULL"
 )
 
 // A task is a suite as one run of the runner does it: its fixed part in a tier, or all of it.
 type task struct {
 	suite
 	at       tier
-	hash     string
 	dirs     []string
 	jobs     []job
 	settings []string // what the environment has changed, such as DURATION=1h
-	partial  bool     // a pass would not show that the whole suite passes
 	progress *progress
 	results  []*result
 }
@@ -43,7 +41,6 @@ type task struct {
 type job struct {
 	*task
 	name, dir string
-	load      load
 	// omit has the tests that ran before, or belong to another part. A test that the runner fails to see therefore runs.
 	omit    []string
 	goFlags []string
@@ -52,40 +49,32 @@ type job struct {
 }
 
 // newTask plans the jobs of a suite, without the tests that have passed.
-func (r *runner) newTask(s suite, at tier, passed map[string][]string, goFlags []string) *task {
-	t := &task{suite: s, at: at, hash: r.src.hashOf(s), partial: len(goFlags) > 0}
-	if binary := os.Getenv(binaryVariable); binary != "" {
-		t.settings = append(t.settings, binaryVariable+"="+binary)
+func (r *runner) newTask(s suite, at tier, passed testList, goFlags []string) *task {
+	t := &task{suite: s, at: at}
+	for _, name := range []string{binaryVariable, fullVariable} {
+		if value := os.Getenv(name); value != "" {
+			t.settings = append(t.settings, name+"="+value)
+		}
 	}
 	if at == all {
 		t.applyVariables()
 	} else {
-		t.partial = t.partial || len(s.flags) > 0 || r.src.helpers(s)["test/sample"]
-		t.flags, t.env, t.before, t.after, t.variables = nil, nil, "", "", nil
-		if t.load != heavy {
-			t.load = busy
-		}
+		t.flags, t.env, t.before, t.after = nil, nil, "", ""
+		t.load = map[load]load{heavy: heavy, alone: heavy}[s.load]
 	}
-	t.partial = t.partial || len(t.settings) > 0
-	if s.command != "" {
-		if r.packages == "" {
-			t.jobs = []job{{task: t, name: s.name, load: t.load}}
-		}
-		return t
+	if s.command != "" && r.packages == "" {
+		t.jobs = []job{{task: t, name: s.name}}
 	}
 	for _, dir := range r.src.testDirs(s) {
-		p := r.src.packages[dir]
 		if r.packages != "" && !matches(strings.Fields(r.packages), dir) {
-			t.partial = true
 			continue
 		}
 		t.dirs = append(t.dirs, dir)
-		switch {
+		switch p := r.src[dir]; {
 		case at == basic && p.integrationOnly: // it would be compiled and linked for nothing
-			t.partial = true
 		case s.fuzz:
 			t.addFuzzTargets(dir, p.tests)
-		case !s.concurrentOnly || r.src.isConcurrent(dir):
+		case !s.concurrentOnly || p.concurrent:
 			t.addParts(dir, slices.DeleteFunc(slices.Clone(p.tests), func(name string) bool { return !t.selects(name) }), passed[dir], goFlags)
 		}
 	}
@@ -100,8 +89,7 @@ func (t *task) applyVariables() {
 		if given := os.Getenv(name); given != "" && given != value {
 			value, t.settings = given, append(t.settings, name+"="+given)
 		}
-		number, _ := strconv.Atoi(value) // the flag that gets ${NAME} refuses what is no number
-		pairs = append(pairs, "${"+name+"}", value, "${"+name+"/5}", strconv.Itoa(number/5))
+		pairs = append(pairs, "${"+name+"}", value)
 	}
 	t.replace(pairs...)
 }
@@ -133,7 +121,7 @@ func (t *task) addParts(dir string, tests, passed, goFlags []string) {
 		parts = min(2, len(tests))
 	}
 	for part := range parts {
-		j := job{task: t, name: t.name + ": " + dir, dir: dir, load: t.load, omit: slices.Clone(passed), goFlags: goFlags}
+		j := job{task: t, name: t.name + ": " + dir, dir: dir, omit: slices.Clone(passed), goFlags: goFlags}
 		if parts > 1 {
 			j.name += fmt.Sprintf(" (%d of %d)", part+1, parts)
 		}
@@ -149,7 +137,7 @@ func (t *task) addParts(dir string, tests, passed, goFlags []string) {
 func (t *task) addFuzzTargets(dir string, tests []string) {
 	for _, name := range tests {
 		if strings.HasPrefix(name, "Fuzz") {
-			t.jobs = append(t.jobs, job{task: t, name: t.name + ": " + dir + " " + name, dir: dir, load: t.load, goFlags: []string{"-fuzz", exactly(name)}})
+			t.jobs = append(t.jobs, job{task: t, name: t.name + ": " + dir + " " + name, dir: dir, goFlags: []string{"-fuzz", exactly(name)}})
 		}
 	}
 }
@@ -162,111 +150,93 @@ func exactly(name string) string {
 // environment returns that of the commands of a task. Later entries win.
 func (r *runner) environment(t *task) []string {
 	binary, _ := filepath.Abs(filepath.Join(reports, "zkctl")) // readSource has used the working directory
-	return slices.Concat(os.Environ(), []string{"ZKCTL_TEST_ALL=", tierVariable + "=" + t.at.variable(), seedVariable + "=" + r.seed,
+	return slices.Concat(os.Environ(), []string{tierVariable + "=" + t.at.variable(), seedVariable + "=" + r.seed,
 		binaryVariable + "=" + cmp.Or(os.Getenv(binaryVariable), binary)}, t.env)
 }
 
-// runTasks runs all jobs, and records each task as it ends. The error is not about tests.
-func (r *runner) runTasks(ctx context.Context, tasks []*task, slots int) (err error) {
+// runTasks runs all jobs. The error is not about tests.
+func (r *runner) runTasks(ctx context.Context, tasks []*task) (err error) {
+	if len(tasks) == 0 {
+		return nil
+	}
 	if err := r.build(ctx); err != nil {
 		return err
 	}
-	continues := r.command == "qualify"
 	var jobs []job
 	for _, t := range tasks {
-		if t.progress, err = openProgress(t, continues); err != nil {
+		if t.progress, err = openProgress(t.name, r.commit); err != nil {
 			return err
 		}
-		if len(t.progress.earlier) > 0 {
-			fmt.Fprintf(r.out, "%s continues where it was interrupted\n", t.name)
-		}
+		defer func() { err = errors.Join(err, t.progress.close()) }()
 		t.replace("${WORK}", t.progress.dir)
 		setUp := sync.OnceValue(func() error { return r.shell(ctx, t, t.before) })
 		for _, j := range t.jobs {
 			j.setUp = setUp
 			jobs = append(jobs, j)
 		}
-		if len(t.jobs) == 0 && len(t.dirs) > 0 { // make test has passed all of it
-			err = r.settle(t)
-		}
-		if err != nil {
-			return err
-		}
 	}
-	err = r.runJobs(ctx, jobs, slots, func() bool { return true })
-	for _, t := range tasks {
-		err = errors.Join(err, t.progress.close(continues && ctx.Err() != nil))
-	}
-	return errors.Join(err, r.learnCases())
+	return errors.Join(r.runJobs(ctx, jobs), r.learnCases())
 }
 
-// runJobs starts jobs while more reports true, and reports each as it ends.
-func (r *runner) runJobs(ctx context.Context, jobs []job, slots int, more func() bool) (err error) {
+// inTime reports whether jobs may still start.
+func (r *runner) inTime() bool { return r.deadline.IsZero() || time.Now().Before(r.deadline) }
+
+// runJobs starts jobs until the deadline, and reports each as it ends.
+func (r *runner) runJobs(ctx context.Context, jobs []job) (err error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	ended := make(chan *result)
 	go func() {
 		defer close(ended)
-		schedule(jobs, slots, func() bool { return ctx.Err() == nil && more() }, func(j job) { ended <- r.runJob(ctx, j) })
+		schedule(jobs, func() bool { return ctx.Err() == nil && r.inTime() }, func(j job) { ended <- r.runJob(ctx, j) })
 	}()
 	for result := range ended {
 		result.print(r.out)
 		t := result.task
 		r.results, t.results = append(r.results, result), append(t.results, result)
-		if result.failed() || len(t.results) == len(t.jobs) {
-			err = errors.Join(err, r.settle(t))
+		if len(t.results) == len(t.jobs) && err == nil {
+			if err = r.record(t); err != nil {
+				stop()
+			}
 		}
 	}
 	return err
 }
 
-// schedule calls do for each job, as soon as its load allows. It starts no more once more reports false.
-func schedule(jobs []job, slots int, more func() bool, do func(job)) {
-	jobs = slices.Clone(jobs)
-	running, total := map[load]int{}, 0
-	fits := func(j job) bool {
-		switch {
-		case j.load == alone || running[alone] > 0:
-			return total == 0
-		case j.load == heavy && running[heavy] >= maxHeavy:
+// fits reports whether a job can start beside those that run. The fixed parts of different suites mostly wait, so they share the machine.
+func (j job) fits(running []job) bool {
+	rivals := slices.DeleteFunc(slices.Clone(running), func(other job) bool { return other.load == waiting })
+	heavies := 0
+	for _, other := range rivals {
+		if j.load != waiting && other.task != j.task && (other.whole() || j.whole()) {
 			return false
 		}
-		return j.load == waiting || total-running[waiting] < slots
-	}
-	ended := make(chan job)
-	for {
-		switch next := slices.IndexFunc(jobs, fits); {
-		case next >= 0 && more():
-			j := jobs[next]
-			jobs = slices.Delete(jobs, next, next+1)
-			running[j.load]++
-			total++
-			go func() { do(j); ended <- j }()
-		case total == 0:
-			return
-		default:
-			running[(<-ended).load]--
-			total--
+		if other.load == heavy {
+			heavies++
 		}
 	}
+	return map[load]bool{light: len(rivals) < slots, heavy: len(rivals) < slots && heavies < maxHeavy, alone: len(rivals) == 0, waiting: true}[j.load]
 }
 
-// estimate returns how long tasks take together on two cores, by the times of the table.
-func estimate(tasks []*task) time.Duration {
-	var single, shared, longest time.Duration
-	for _, t := range tasks {
-		took := t.time
-		if t.at != all {
-			took = t.fixed
+// whole reports whether a job is a part of a whole suite.
+func (j job) whole() bool { return j.at == all && j.sampled == "" }
+
+// schedule calls do for each job, as soon as it fits. It starts no more once more reports false.
+func schedule(jobs []job, more func() bool, do func(job)) {
+	jobs = slices.Clone(jobs)
+	var running []job
+	ended := make(chan string)
+	for {
+		switch next := slices.IndexFunc(jobs, func(j job) bool { return j.fits(running) }); {
+		case next >= 0 && more():
+			j := jobs[next]
+			jobs, running = slices.Delete(jobs, next, next+1), append(running, j)
+			go func() { do(j); ended <- j.name }()
+		case len(running) == 0:
+			return
+		default:
+			name := <-ended
+			running = slices.DeleteFunc(running, func(j job) bool { return j.name == name })
 		}
-		switch t.load {
-		case alone:
-			single += took
-			continue
-		case busy:
-			shared += took
-		case heavy:
-			shared += took / maxHeavy
-		}
-		longest = max(longest, took)
 	}
-	return single + max(shared, longest)
 }

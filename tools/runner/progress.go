@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 )
 
-// progressDir has a folder for each suite of an unfinished qualify.
+// progressDir has a folder for each suite of a qualification that has not passed yet.
 const progressDir = reports + "/progress"
 
 // A progress notes what a task has finished. Each note is written at once, so it survives kill -9. The folder is also
@@ -20,6 +20,7 @@ const progressDir = reports + "/progress"
 type progress struct {
 	dir     string
 	file    *os.File
+	commit  string
 	earlier []note
 
 	mu    sync.Mutex
@@ -33,22 +34,23 @@ type note struct {
 	Output, Error       string        `json:",omitempty"`
 	Took                time.Duration `json:",omitempty"` // of a job
 	Spent               time.Duration // by the task so far
+	Commit              string
 }
 
-// openProgress returns an empty progress, or if the task continues, that of the same inputs and settings.
-func openProgress(t *task, continues bool) (p *progress, err error) {
-	p = &progress{}
-	if !continues {
+// openProgress returns the progress of a suite in the qualification of a commit, or without a commit an empty one.
+func openProgress(suite, commit string) (p *progress, err error) {
+	p = &progress{commit: commit}
+	if commit == "" {
 		p.dir, err = os.MkdirTemp("", "zkctl-runner-")
 		return p, errors.Join(err, os.Chmod(p.dir, 0o755))
 	}
-	if p.dir, err = filepath.Abs(filepath.Join(progressDir, t.name)); err != nil {
+	if p.dir, err = filepath.Abs(filepath.Join(progressDir, suite)); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(p.dir, checksum(fmt.Appendln(nil, t.hash, t.settings))+".json")
+	file := filepath.Join(p.dir, "notes.json")
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = errors.Join(os.RemoveAll(p.dir), os.MkdirAll(p.dir, 0o755))
+		err = os.MkdirAll(p.dir, 0o755)
 	}
 	if err != nil {
 		return nil, err
@@ -67,6 +69,7 @@ func (p *progress) recall(r *result) (ended bool) {
 	for _, n := range p.earlier {
 		switch {
 		case n.Job != r.name:
+		case n.Commit != p.commit && n.Action == "fail": // it runs again after the fix
 		case n.Test == "":
 			ended, r.took = true, n.Took
 			r.output.WriteString(n.Output)
@@ -96,6 +99,9 @@ func (p *progress) noteTest(r *result, o *outcome) error {
 
 func (p *progress) noteEnd(r *result) error {
 	n := note{Job: r.name, Took: r.took}
+	if r.failed() {
+		n.Action = "fail"
+	}
 	if r.err != nil {
 		n.Error, n.Output = r.err.Error(), r.output.String()
 		for _, o := range r.tests {
@@ -111,7 +117,7 @@ func (p *progress) write(n note) error {
 	if p.file == nil {
 		return nil
 	}
-	n.Spent = p.spent()
+	n.Spent, n.Commit = p.spent(), p.commit
 	line, err := json.Marshal(n)
 	if err == nil {
 		_, err = p.file.Write(append([]byte("\n"), line...)) // the line break also ends a torn line
@@ -141,13 +147,18 @@ func (p *progress) spent() (d time.Duration) {
 	return d
 }
 
-// close removes the folder, unless it is kept for a run that continues.
-func (p *progress) close(keep bool) (err error) {
+// commits returns those on which the task has run.
+func (p *progress) commits() (list []string) {
+	for _, n := range p.earlier {
+		list = append(list, n.Commit)
+	}
+	return slices.Compact(append(list, p.commit))
+}
+
+// close keeps the folder only if it has notes.
+func (p *progress) close() error {
 	if p.file != nil {
-		err = p.file.Close()
+		return p.file.Close()
 	}
-	if keep {
-		return err
-	}
-	return errors.Join(err, os.RemoveAll(p.dir))
+	return os.RemoveAll(p.dir)
 }

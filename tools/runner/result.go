@@ -106,8 +106,8 @@ func (j job) commandLine() []string {
 		return []string{"env", "-C", j.dir, "go", "tool", "test2json", "-t", "-p", j.dir, testBinary(j.dir),
 			"-test.v=test2json", "-test.paniconexit0", "-test.timeout=10m", "-test.run=" + exactly(j.sampled)}
 	}
-	timeout := map[tier]time.Duration{basic: 20 * time.Minute, integration: time.Hour, all: 10*j.time + time.Hour}[j.at]
-	if j.at == all && len(j.settings) > 0 { // the table does not know how long that takes
+	timeout := map[tier]time.Duration{basic: 20 * time.Minute, integration: time.Hour, all: 3 * time.Hour}[j.at]
+	if j.at == all && len(j.settings) > 0 { // that can take any time
 		timeout = 0
 	}
 	// Compilers and linkers are faster with less garbage collection. Tests run without it.

@@ -38,11 +38,12 @@ func module(t *testing.T, tests ...string) (table []suite) {
 	t.Chdir(t.TempDir())
 	t.Setenv(binaryVariable, "")
 	testutil.WriteFile(t, "go.mod", "module m\n", 0o644)
-	testutil.WriteFile(t, resultsFile, "", 0o644)
+	t.Setenv(fullVariable, "")
+	testutil.Must(t, os.Mkdir("test", 0o755))
 	for i, text := range tests {
 		dir := string(rune('a' + i))
 		testutil.WriteFile(t, dir+"/a_test.go", helpers+text, 0o644)
-		table = append(table, suite{name: dir, time: time.Hour, fixed: time.Minute, packages: []string{dir}})
+		table = append(table, suite{name: dir, packages: []string{dir}})
 	}
 	return table
 }
@@ -69,7 +70,7 @@ func takeRan(t *testing.T) string {
 
 func commit(t *testing.T) {
 	t.Helper()
-	testutil.WriteFile(t, ".gitignore", "/bin/\n/ran.log\n", 0o644)
+	testutil.WriteFile(t, ".gitignore", "/bin/\n/ran.log\n/go-on\n", 0o644)
 	testutil.Run(t, exec.Command(need.Program(t, "git", "git"), "init", "-q"))
 	testutil.Run(t, exec.Command("git", "add", "."))
 	testutil.Run(t, exec.Command("git", "-c", "user.name=t", "-c", "user.email=t@example.com", "commit", "-qm", "change"))
@@ -80,18 +81,17 @@ func TestNoTestFallsBetweenTiers(t *testing.T) {
 func TestPassInPart(t *testing.T) { t.Run("sub", TestLater) }
 func TestLater(t *testing.T) { t.Skip(%q) }
 func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut))
+	commit(t)
 	expect(t, table, "test", errFailed, "2 passed, 1 failed, 1 skipped", "FAIL: a TestFail", "the reason")
 	expect(t, table, "integration", errFailed, "1 passed, 1 failed, 1 skipped")
 	testutil.WriteFile(t, "b/b_test.go", "package b\nimport \"testing\"\nfunc TestB(t *testing.T) { typo() }", 0o644) // outdates the record
 	table[0].packages = []string{"./..."}
 	expect(t, table, "integration", errFailed, "2 passed, 2 failed, 1 skipped", "undefined: typo")
-	expect(t, table, "status", nil, "a never run")
 }
 
 func TestBasicTierDoesNotBuildIntegrationPackages(t *testing.T) {
 	table := module(t, "func TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}")
-	expect(t, table, "test -record", nil, "0 passed, 0 failed")
-	expect(t, table, "status", nil, "a never run")
+	expect(t, table, "test", nil, "0 passed, 0 failed")
 	expect(t, table, "integration", errFailed, "undefined: ensemble")
 }
 
@@ -104,41 +104,82 @@ func TestSplit(t *testing.T) {
 }
 
 func TestSchedule(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		jobs := []job{{name: "A", load: heavy}, {name: "B", load: heavy}, {name: "C", load: heavy}, {name: "d"}, {name: "e"}, {name: "f"},
-			{name: "w", load: waiting}, {name: "x", load: alone}, {name: "y", load: alone}}
-		var mu sync.Mutex
-		began, starts := time.Now(), map[string]time.Duration{}
-		schedule(jobs, 4, func() bool { return time.Since(began) < 3*time.Second }, func(j job) {
-			mu.Lock()
-			starts[j.name] = time.Since(began)
-			mu.Unlock()
-			time.Sleep(time.Second)
+	for at, want := range map[tier]string{
+		integration: "map[A:0s B:0s C:1s d:0s e:0s f:1s w:1s x:1s y:2s]",
+		all:         "map[A:0s B:0s C:1s d:2s e:2s f:2s w:0s x:3s]", // y is too late
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var jobs []job
+			for load, names := range map[load]string{light: "def", heavy: "ABC", alone: "xy", waiting: "w"} {
+				shared := (&runner{}).newTask(suite{load: load}, at, nil, nil)
+				for _, name := range names {
+					jobs = append(jobs, job{task: shared, name: string(name)})
+				}
+			}
+			slices.SortFunc(jobs, func(a, b job) int { return strings.Compare(a.name, b.name) })
+			var mu sync.Mutex
+			began, starts := time.Now(), map[string]time.Duration{}
+			schedule(jobs, func() bool { return time.Since(began) < 4*time.Second }, func(j job) {
+				mu.Lock()
+				starts[j.name] = time.Since(began)
+				mu.Unlock()
+				time.Sleep(time.Second)
+			})
+			if got := fmt.Sprint(starts); got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
 		})
-		if got, want := fmt.Sprint(starts), "map[A:0s B:0s C:1s d:0s e:0s f:1s w:0s x:2s]"; got != want {
-			t.Errorf("got %s, want %s", got, want)
-		}
-	})
+	}
 }
 
-func TestResults(t *testing.T) {
-	table := append(module(t, `func TestA(t *testing.T) { t.Attr("flaky", "a lost race"); t.Run("sub", ran) }`),
-		suite{name: "bad", command: "echo because; false"},
-		suite{name: "good", command: "test ${N} = 5 -a ${N/5} = 1 -o ${N} = 7", variables: []string{"N=5"}, about: []string{"doc"}},
-		suite{name: "moving", command: "echo >>moved/file", about: []string{"moved"}},
-		suite{name: "renamed", packages: []string{"a"}, run: "TestA/none"})
-	testutil.WriteFile(t, "moved/file", "", 0o644)
-	expect(t, table, "qualify", errFailed, "flaky: a TestA (a lost race)", "because", "moving is not recorded", "no test matches TestA/none")
-	expect(t, table, "status", nil, "a flaky", "bad failed", "good passed", "moving never run", "renamed failed")
+func TestQualifyAfterFix(t *testing.T) {
+	table := append(module(t, `func TestA(t *testing.T) { t.Attr("flaky", "a lost race"); ran(t) }`, `func TestB(t *testing.T) {
+	t.Run("good", always)
+	t.Run("bad", func(t *testing.T) { always(t); if _, err := os.Stat("fix"); err != nil { t.Error("the reason") } })
+}`), suite{name: "script", command: "test ${N} = 5", variables: []string{"N=5"}})
+	expect(t, table, "status", nil, "There is no report")
+	commit(t)
+	first, err := lastCommit()
+	testutil.Must(t, err)
+	expect(t, table, "qualify a b", errFailed, "flaky: a TestA (a lost race)", "the reason", "RESUME=yes")
+	expect(t, table, "status", nil, "a flaky", "b failed", "script to-run", "Commits after "+first+": 0")
+	takeRan(t)
+	commit(t) // only the report
+	expect(t, table, "qualify", errFailed, "continues", "b has failed on this commit", "ok script")
 
-	testutil.WriteFile(t, "doc/new", "", 0o644)
+	testutil.WriteFile(t, "b/fix", "", 0o644)
+	refuses(t, table, "qualify", "b/fix")
+	commit(t)
+	second, err := lastCommit()
+	testutil.Must(t, err)
+	refuses(t, table, "qualify", "RESUME=yes continues")
+	refuses(t, table, "qualify -resume yes -seed 7", "has the seed")
+	expect(t, table, "qualify -resume yes", nil)
+	if got := takeRan(t); got != "TestB/bad" {
+		t.Errorf("%s ran after the fix, want only the failed case", got)
+	}
+	expect(t, table, "status", nil, "b passed", first+" "+second+" script passed", "Commits after "+first+": 1")
+	expect(t, table, "qualify", nil, "0 passed")
+
+	testutil.WriteFile(t, "next", "", 0o644)
+	commit(t)
+	expect(t, table, "qualify script", nil)
+	expect(t, table, "status", nil, "a to-run", "script passed", ": 0")
 	t.Setenv("N", "7")
-	expect(t, table, "qualify good", nil, "good is not recorded: it ran with N=7")
-	expect(t, table, "status", nil, "a flaky", "good stale")
+	refuses(t, table, "qualify", "unset N=7")
+}
 
-	testutil.WriteFile(t, resultsFile, strings.Replace(string(testutil.ReadFile(t, resultsFile)), "failed", "passed", 1), 0o644)
-	if _, err := readResults(); err == nil {
-		t.Error("an edited file was accepted")
+func TestQualifyNoticesEdits(t *testing.T) {
+	table := append(module(t), suite{name: "moving", command: "echo >>go.mod"})
+	commit(t)
+	refuses(t, table, "qualify", "the source has changed while moving ran")
+	expect(t, table, "status", nil, "moving to-run")
+}
+
+func refuses(t *testing.T, table []suite, args, why string) {
+	t.Helper()
+	if err := run(t.Context(), table, strings.Fields(args), &strings.Builder{}); err == nil || !strings.Contains(err.Error(), why) {
+		t.Errorf("%s: %v, want an error with %q", args, err, why)
 	}
 }
 
@@ -155,6 +196,7 @@ func TestCases(t *testing.T) {
 }`)
 	testutil.WriteFile(t, "a/a_test.go", strings.Replace(string(testutil.ReadFile(t, "a/a_test.go")), `"os";`, `"os"; "time";`, 1), 0o644)
 	table = slices.Insert(table, 0, suite{name: "once", load: alone, command: "echo once >>ran.log"})
+	commit(t)
 	ctx, interrupt := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- run(ctx, table, []string{"qualify"}, &strings.Builder{}) }()
@@ -172,14 +214,14 @@ func TestCases(t *testing.T) {
 	}
 	takeRan(t)
 	testutil.WriteFile(t, "go-on", "", 0o644)
-	expect(t, table, "qualify", errFailed, "a continues", "FAIL: a TestCases/bad", "the reason")
+	expect(t, table, "qualify", errFailed, "continues", "FAIL: a TestCases/bad", "the reason")
 	if got, want := takeRan(t), "TestCases/unmarked TestCases/hangs"; got != want {
 		t.Errorf("%s ran after the interruption, want %s", got, want)
 	}
 	expect(t, table, "status", nil, "once passed", "a failed")
-	expect(t, table, "qualify once", nil)
+	expect(t, table, "qualify -resume no once", nil)
 	if takeRan(t) != "once" {
-		t.Error("a qualify after a finished one did not start anew")
+		t.Error("it did not start anew")
 	}
 }
 
@@ -189,12 +231,11 @@ func TestLong(t *testing.T) { t.Attr("case", "long"); t.SkipNow() }`,
 		`func TestB(t *testing.T) { omit(t); t.Error("seed", os.Getenv("ZKCTL_TEST_SEED")) }`)
 	expect(t, table, "test", nil)
 	expect(t, table, "integration", nil) // it leaves out TestA, and must keep its cases
-	expect(t, table, "sample -seed 7 -cases 2 -record", errFailed, "seed 7, and draws from 5 cases", "1 passed, 1 failed",
+	expect(t, table, "sample -seed 7 -cases 2", errFailed, "seed 7, and draws from 5 cases", "1 passed, 1 failed",
 		"make test-sample SEED=7 CASES=2", "ZKCTL_TEST_SEED=7 go test -count=1 -v ./b -run '^TestB$'", ": seed 7")
 	if got := takeRan(t); strings.Count(got, "TestA/") != 1 || strings.Count(got, "TestB") != 1 {
 		t.Errorf("%s ran, want a case of each suite", got)
 	}
-	expect(t, table, "status", nil, "a never run", "b failed")
 	expect(t, table, "sample -minutes 1e-10", nil, "0 passed, 0 failed")
 
 	src, err := readSource()
@@ -214,26 +255,15 @@ func TestLong(t *testing.T) { t.Attr("case", "long"); t.SkipNow() }`,
 
 func TestVerify(t *testing.T) {
 	table := append(module(t, "func TestFixed(t *testing.T) { ran(t) }\nfunc TestSampled(t *testing.T) { omit(t) }"),
-		suite{name: "always", always: true, command: "echo always >>ran.log"},
-		suite{name: "other", about: []string{"other"}, command: "false"},
-		suite{name: "campaign", tier: all, time: time.Hour, about: []string{"code"}, command: "false"})
-	table[0].about, table[0].flags, table[1].load = []string{"code"}, []string{"-v"}, alone
+		suite{name: "lint", tier: all, load: alone, command: "echo lint >>ran.log"},
+		suite{name: "other", ignores: []string{"code"}, command: "false"},
+		suite{name: "campaign", tier: all, command: "false"})
 	commit(t)
-	seed, err := chooseSeed("")
-	testutil.Must(t, err)
-	testutil.WriteFile(t, "code/new", "", 0o644)
-	for _, want := range []string{"TestFixed always TestSampled", "TestFixed TestSampled"} {
-		expect(t, table, "verify", nil, "make qualify SUITES='a campaign'", "no upstream")
-		if got := takeRan(t); got != want {
-			t.Errorf("%s ran, want %s", got, want)
+	for _, c := range [][2]string{{"README.md", "lint"}, {"code/new", "lint TestFixed TestSampled"}} {
+		testutil.WriteFile(t, c[0], "", 0o644)
+		if expect(t, table, "verify", nil, "no upstream"); takeRan(t) != c[1] {
+			t.Errorf("after a change to %s, want %s", c[0], c[1])
 		}
-	}
-	expect(t, table, "status", nil, "a never run", "always passed", "other never run")
-
-	testutil.Must(t, os.Rename("code/new", "bin/new"))
-	commit(t)
-	if again, err := chooseSeed(""); err != nil || again != seed || seed == "1" {
-		t.Errorf("the seed was %s, and is %s after a commit of results: %v", seed, again, err)
 	}
 	testutil.WriteFile(t, "other/new", "", 0o644)
 	commit(t)
@@ -241,12 +271,11 @@ func TestVerify(t *testing.T) {
 }
 
 func TestRefusesWhatItWouldIgnore(t *testing.T) {
-	table := module(t, "func TestA(t *testing.T) {}")
-	for _, args := range []string{"", "verify a", "qualify -packages ./a", "qualify nothing", "test -packages ./b", "sample", "sample -seed x"} {
-		if err := run(t.Context(), table, strings.Fields(args), &strings.Builder{}); err == nil {
-			t.Errorf("%q was accepted", args)
-		}
+	table := module(t, `func TestA(t *testing.T) { t.Run("sub", ran) }`)
+	for _, args := range []string{"", "verify a", "qualify -packages ./a", "qualify nothing", "qualify -resume 1", "test -packages ./b", "sample", "sample -seed x"} {
+		refuses(t, table, args, "")
 	}
+	expect(t, []suite{{name: "renamed", packages: []string{"a"}, run: "TestA/none"}}, "run", errFailed, "no test matches")
 }
 
 // The commands print the events of go test, because the fuzzer's race cannot be caused on purpose.
@@ -270,7 +299,7 @@ echo '{"Action":"run","Test":"FuzzA"}
 			if tc.runs > tc.failures {
 				want = nil
 			}
-			expect(t, []suite{{name: "fuzz", fuzz: true, command: command}}, "qualify", want)
+			expect(t, []suite{{name: "fuzz", fuzz: true, command: command}}, "run", want)
 			if runs := strings.Count(takeRan(t), "ran"); runs != tc.runs {
 				t.Errorf("it ran %d times, want %d", runs, tc.runs)
 			}

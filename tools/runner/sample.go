@@ -3,13 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,10 +21,7 @@ const (
 	longestCase = 2 * time.Minute
 )
 
-// A caseList has the names of the sampled cases, by directory.
-type caseList map[string][]string
-
-// chooseSeed returns the given seed, or that of the last commit which changed more than the results.
+// chooseSeed returns the given seed, or that of the last commit which changed more than the report.
 func chooseSeed(given string) (string, error) {
 	if given != "" {
 		if _, err := strconv.ParseUint(given, 10, 64); err != nil {
@@ -35,29 +29,14 @@ func chooseSeed(given string) (string, error) {
 		}
 		return given, nil
 	}
-	commit, _ := git("log", "-1", "--format=%H", "--", ".", ":!"+resultsFile) // without git, the seed is 1
+	commit, _ := lastCommit() // without git, the seed is 1
 	seed, _ := strconv.ParseUint(commit[:min(8, len(commit))], 16, 64)
 	return strconv.FormatUint(cmp.Or(seed, 1), 10), nil
 }
 
-func readCases() (caseList, error) {
-	cases := caseList{}
-	text, err := os.ReadFile(casesFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return cases, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &cases)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", casesFile, err)
-	}
-	return cases, nil
-}
-
 // learnCases saves the cases that the fixed parts have skipped. Tests that did not run to their end keep their cases.
 func (r *runner) learnCases() error {
-	cases, err := readCases()
+	cases, err := readList(casesFile)
 	if err != nil {
 		return err
 	}
@@ -69,7 +48,7 @@ func (r *runner) learnCases() error {
 		names := slices.DeleteFunc(cases[res.dir], func(name string) bool {
 			top, _, _ := strings.Cut(name, "/")
 			o := res.byName[top]
-			return slices.Contains(ran, top) || o != nil && o.kind != "" || !slices.Contains(r.src.packages[res.dir].tests, top)
+			return slices.Contains(ran, top) || o != nil && o.kind != "" || !slices.Contains(r.src[res.dir].tests, top)
 		})
 		for _, o := range res.tests {
 			if o.kind == kindSampled {
@@ -80,7 +59,7 @@ func (r *runner) learnCases() error {
 		cases[res.dir] = slices.Compact(names)
 	}
 	maps.DeleteFunc(cases, func(_ string, names []string) bool { return len(names) == 0 })
-	return save(casesFile, cases)
+	return cases.save(casesFile)
 }
 
 // runSample is the command sample.
@@ -103,12 +82,15 @@ func (r *runner) runSample(ctx context.Context) error {
 	if err := r.build(ctx); err != nil {
 		return err
 	}
-	return r.runCases(ctx, jobs, r.args, budget)
+	if budget > 0 {
+		r.deadline = time.Now().Add(budget)
+	}
+	return r.runCases(ctx, jobs)
 }
 
 // drawSample returns a job for each known case of some suites. The suites take turns, in an order that follows from the seed.
 func (r *runner) drawSample(chosen []suite) ([]job, error) {
-	cases, err := readCases()
+	cases, err := readList(casesFile)
 	if err != nil {
 		return nil, err
 	}
@@ -118,12 +100,12 @@ func (r *runner) drawSample(chosen []suite) ([]job, error) {
 			continue
 		}
 		t := r.newTask(s, integration, nil, nil)
-		t.at, t.partial, t.jobs, t.progress = all, true, nil, &progress{}
+		t.at, t.load, t.env, t.jobs, t.progress = all, heavy, []string{fullVariable + "=1"}, nil, &progress{}
 		var queue []job
 		for _, dir := range t.dirs {
 			for _, name := range cases[dir] {
 				if top, _, _ := strings.Cut(name, "/"); t.selects(top) {
-					queue = append(queue, job{task: t, name: dir + " " + name, dir: dir, load: heavy, sampled: name})
+					queue = append(queue, job{task: t, name: dir + " " + name, dir: dir, sampled: name})
 				}
 			}
 		}
@@ -151,8 +133,8 @@ func (r *runner) random() *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// runCases starts cases in their order until the budget, if there is one, is used up.
-func (r *runner) runCases(ctx context.Context, jobs []job, suites []string, budget time.Duration) error {
+// runCases starts cases in their order until the deadline.
+func (r *runner) runCases(ctx context.Context, jobs []job) error {
 	known := len(jobs)
 	if r.cases > 0 {
 		jobs = jobs[:min(r.cases, known)]
@@ -167,8 +149,8 @@ func (r *runner) runCases(ctx context.Context, jobs []job, suites []string, budg
 		}
 		jobs[i].setUp = compilers[j.dir]
 	}
-	began, before := time.Now(), len(r.results)
-	err := r.runJobs(ctx, jobs, maxHeavy, func() bool { return budget == 0 || time.Since(began) < budget })
+	before := len(r.results)
+	err := r.runJobs(ctx, jobs)
 	ran := r.results[before:]
 	for _, res := range ran {
 		if res.failed() {
@@ -176,8 +158,8 @@ func (r *runner) runCases(ctx context.Context, jobs []job, suites []string, budg
 		}
 	}
 	again := fmt.Sprintf("make test-sample SEED=%s CASES=%d", r.seed, len(ran))
-	if len(suites) > 0 {
-		again += " SUITES=" + quote(strings.Join(suites, " "))
+	if len(r.args) > 0 {
+		again += " SUITES=" + quote(strings.Join(r.args, " "))
 	}
 	if len(ran) > 0 {
 		r.remark(fmt.Sprintf("The sample had %d of %d cases. To repeat it after make test-integration:\n  %s\nTo repeat one case, for example the first:\n  %s",
@@ -188,7 +170,7 @@ func (r *runner) runCases(ctx context.Context, jobs []job, suites []string, budg
 
 // repeat returns the command that runs the case of a job.
 func (j job) repeat(seed string) string {
-	return fmt.Sprintf("%s=all %s=%s go test -count=1 -v ./%s -run %s", tierVariable, seedVariable, seed, j.dir, quote(exactly(j.sampled)))
+	return fmt.Sprintf("%s=all %s=1 %s=%s go test -count=1 -v ./%s -run %s", tierVariable, fullVariable, seedVariable, seed, j.dir, quote(exactly(j.sampled)))
 }
 
 // testBinary returns where the sample keeps the compiled tests of a package.

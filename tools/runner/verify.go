@@ -3,91 +3,74 @@ package main
 import (
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
 )
 
-// verifyTime is how long verify may take after a change to one side.
+// verifyTime is how long verify may take. It starts no job later than [longestCase] before that.
 const verifyTime = 15 * time.Minute
 
-// plannedTime is how much of it verify fills by the times of the table, which leave out compiling.
-const plannedTime = 12 * time.Minute
-
-// verify runs the suites that a change concerns: the short ones whole, and of the long ones the fixed part and a sample.
+// verify runs lint, the fixed parts of the suites that a change concerns, and then a sample of their other cases.
 func (r *runner) verify(ctx context.Context) error {
 	changed, err := r.changedFiles()
 	if err != nil {
 		return err
 	}
-	entries, err := readResults()
-	if err != nil {
+	// The suites whose own tests have changed come first, then the basic tier, and then the others as the seed orders them.
+	var lint, own, quick, others []suite
+	for _, s := range r.table {
+		switch {
+		case s.name == "lint":
+			lint = append(lint, s)
+		case s.tier != all && slices.ContainsFunc(changed, s.owns):
+			own = append(own, s)
+		case s.name != "layout" && (s.tier == all || !slices.ContainsFunc(changed, s.concerns)):
+		case s.tier == basic:
+			quick = append(quick, s)
+		default:
+			others = append(others, s)
+		}
+	}
+	r.random().Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	chosen := slices.Concat(lint, own, quick, others)
+	var tasks []*task
+	for _, s := range chosen {
+		tasks = append(tasks, r.newTask(s, max(s.tier, integration), nil, nil))
+	}
+	fmt.Fprintf(r.out, "%d changed files concern %d suites.\n", len(changed), len(tasks))
+	r.deadline = r.began.Add(verifyTime - longestCase)
+	if err := r.runTasks(ctx, tasks); err != nil {
 		return err
 	}
-	tasks, long := r.planVerify(changed, entries)
-	fmt.Fprintf(r.out, "%d changed files, %d suites to run, about %v\n", len(changed), len(tasks), estimate(tasks).Round(time.Minute))
-	if len(tasks) > 0 {
-		if err := r.runTasks(ctx, tasks, slots); err != nil {
-			return err
+	for _, t := range tasks {
+		if len(t.results) < len(t.jobs) {
+			r.remark("There was no time for all of " + t.name + ". make test-integration runs it.")
 		}
 	}
-	var names []string
-	for _, s := range long {
-		if !slices.ContainsFunc(tasks, func(t *task) bool { return t.name == s.name && !t.partial }) {
-			names = append(names, s.name)
-		}
+	jobs, err := r.drawSample(chosen)
+	if err != nil || len(jobs) == 0 || !r.inTime() {
+		return err
 	}
-	if len(names) == 0 {
-		return nil
+	r.cases = 4 * len(changed) // a small change ends sooner
+	for _, s := range chosen {
+		r.args = append(r.args, s.name)
 	}
-	jobs, err := r.drawSample(long)
-	if left := verifyTime - longestCase - time.Since(r.began); left > 0 && len(jobs) > 0 && err == nil {
-		if err = r.build(ctx); err == nil {
-			err = r.runCases(ctx, jobs, names, left)
-		}
-	}
-	r.remark("The change also concerns suites that did not run whole. To run them:\n  make qualify SUITES=" + quote(strings.Join(names, " ")))
-	return err
+	return r.runCases(ctx, jobs)
 }
 
-// planVerify returns the tasks for a change, and the suites that it concerns and that are too long to run whole. Short
-// suites and the fixed parts of the basic tier always run. Other fixed parts run as far as time allows, and the seed
-// chooses which.
-func (r *runner) planVerify(changed []string, entries map[string]entry) (tasks []*task, long []suite) {
-	var optional []*task
-	for _, s := range r.table {
-		state := entries[s.name].state(r.src.hashOf(s))
-		if state == "passed" || state == "flaky" || !s.always && !slices.ContainsFunc(changed, r.src.inputs(s)) {
-			continue
-		}
-		if s.isShort() {
-			tasks = append(tasks, r.newTask(s, all, nil, nil))
-			continue
-		}
-		if long = append(long, s); s.tier == all {
-			continue
-		}
-		t := r.newTask(s, integration, nil, nil)
-		if s.tier == basic {
-			tasks = append(tasks, t)
-		} else {
-			optional = append(optional, t)
-		}
-	}
-	r.random().Shuffle(len(optional), func(i, j int) { optional[i], optional[j] = optional[j], optional[i] })
-	var dropped []string
-	for _, t := range optional {
-		if estimate(append(tasks, t)) <= plannedTime {
-			tasks = append(tasks, t)
-		} else {
-			dropped = append(dropped, t.name)
-		}
-	}
-	if len(dropped) > 0 {
-		r.remark("There was no time for the fixed parts of " + strings.Join(dropped, ", ") + ". make test-integration runs them.")
-	}
-	slices.SortFunc(tasks, func(a, b *task) int { return r.row(a.name) - r.row(b.name) })
-	return tasks, long
+// owns reports whether a file belongs to one of the packages of a suite.
+func (s suite) owns(file string) bool {
+	dir, _, _ := strings.Cut(path.Dir(file), "/testdata")
+	return matches(s.packages, dir)
+}
+
+// concerns reports whether the change of another package's file can break a suite.
+func (s suite) concerns(file string) bool {
+	isTest := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/")
+	isDoc := path.Ext(file) == ".md" || below(file, "docs")
+	return !isTest && !isDoc && !slices.ContainsFunc(s.ignores, func(folder string) bool { return below(file, folder) })
 }
 
 // changedFiles returns the files that differ from the base, with those that are not committed.
@@ -100,10 +83,10 @@ func (r *runner) changedFiles() ([]string, error) {
 			r.remark("The branch has no upstream, so only uncommitted files count as changed. BASE=COMMIT includes commits.")
 		}
 	}
-	changed, err := gitFiles("diff", "-z", "--name-only", "--no-renames", "--relative", "--end-of-options", base, "--")
+	changed, err := gitOfSource("diff", "-z", "--name-only", "--no-renames", "--relative", "--end-of-options", base)
 	if err != nil {
 		return nil, fmt.Errorf("cannot tell what has changed: %w", err)
 	}
-	added, err := gitFiles("ls-files", "-z", "--others", "--exclude-standard")
-	return slices.DeleteFunc(append(changed, added...), func(file string) bool { return !isSource(file) }), err
+	added, err := gitOfSource("ls-files", "-z", "--others", "--exclude-standard")
+	return strings.FieldsFunc(changed+added, func(r rune) bool { return r == 0 }), err
 }
