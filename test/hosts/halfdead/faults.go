@@ -1,5 +1,5 @@
 // Package halfdead makes one server of an ensemble fail partly, and measures what clients notice. Its tests check the
-// outcomes (make faults, make stability), and tools/bench reports the pauses. It needs root.
+// outcomes (make faults), and tools/bench reports the pauses. It needs root.
 //
 // Each server is a process in its own network namespace, so the kernel's TCP meets the lost packets.
 package halfdead

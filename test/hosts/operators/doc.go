@@ -12,7 +12,7 @@
 // faults are repaired, and both ensembles must serve again.
 //
 // The integration tier runs no seed by itself. Without flags there are four long cases: one seed of each kind, which
-// follows from the commit and is among those of make operators. Seeds that flags ask for always run. Many of them, or one
+// follows from the commit. Seeds that flags ask for always run. Many of them, or one
 // with all output:
 //
 //	make operators SEEDS=200

@@ -15,15 +15,12 @@ import (
 
 var (
 	first    = flag.Uint64("operators.first", 1, "the first of the seeds that -operators.seeds counts")
-	seeds    = flag.Uint64("operators.seeds", 0, "number of seeds")
-	adopted  = flag.Uint64("operators.adopted", 0, "number of further seeds that begin with Apache ZooKeeper")
-	secured  = flag.Uint64("operators.secured", 0, "number of further seeds with TLS, logins and hosts that return with older data")
-	badDays  = flag.Uint64("operators.bad", 0, "number of further seeds with sick hosts, given-up hosts and ways back")
+	seeds    = flag.Uint64("operators.seeds", 0, "number of seeds; a fifth as many follow with sick hosts, with logins and with a migration")
 	steps    = flag.Int("operators.steps", 15, "steps of a seed")
 	parallel = flag.Int("operators.parallel", 4, "seeds that run at the same time")
 )
 
-// campaign is the number of usual seeds that make operators runs. It runs a fifth as many of each other kind.
+// campaign is the number of usual seeds that take turns. Each other kind has a fifth as many.
 const campaign = 10
 
 func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
@@ -48,7 +45,7 @@ func TestOperators(t *testing.T) {
 			})
 		})
 	}
-	asked := slices.Concat(series(*first, *seeds), series(firstBadDay, *badDays), series(firstSecured, *secured), series(firstAdopted, *adopted))
+	asked := slices.Concat(series(*first, *seeds), series(firstBadDay, *seeds/5), series(firstSecured, *seeds/5), series(firstAdopted, *seeds/5))
 	for _, seed := range asked {
 		start(fmt.Sprint("seed ", seed), seed, true)
 	}

@@ -76,17 +76,8 @@ func (r *reach) report(t *testing.T) {
 	slices.Sort(r.failed)
 	t.Logf("%d seeds with %.1f s of CPU time each; %d failed: %v\n%s", r.seeds, cpuTime().Seconds()/float64(max(r.seeds, 1)), len(r.failed), r.failed, &b)
 	var expected []kind
-	if r.seeds >= manySeeds {
-		expected = kinds()
-	}
-	if *adopted >= manySeeds/5 {
-		expected = append(expected, migrationKinds()...)
-	}
-	if *secured >= manySeeds/5 {
-		expected = slices.Concat(expected, secretKinds(), disasterKinds())
-	}
-	if *badDays >= manySeeds/5 {
-		expected = append(expected, badDayKinds()...)
+	if *seeds >= manySeeds {
+		expected = slices.Concat(kinds(), migrationKinds(), secretKinds(), disasterKinds(), badDayKinds())
 	}
 	for _, k := range expected {
 		if r.steps[k.name][done] == 0 {

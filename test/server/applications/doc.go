@@ -10,6 +10,6 @@
 // The fixture checks zkctl's promises for each operation as well.
 //
 // The integration tier lets the newest Java client log in with TLS. Its samples run these four clients and the other Java clients,
-// and make the smallest form of Kafka, HBase and Dubbo reconnect in a restart. make applications runs everything.
+// and make the smallest form of Kafka, HBase and Dubbo reconnect in a restart. make applications FULL=1 runs everything.
 // TestSpeed prints its figures with -v; they mean something only on a quiet machine.
 package applications

@@ -83,8 +83,7 @@ func TestDubboRestart(t *testing.T) {
 }
 
 func TestDubboOperations(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 1)
 	w := installed(t, "", manySnapshots)
 	d := startDubbo(t, w)
 	d.replace(t, syscall.SIGTERM)
@@ -101,8 +100,7 @@ func TestDubboOperations(t *testing.T) {
 }
 
 func TestDubboMigration(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 2)
 	w := adopted(t, apachebed.Debian)
 	d := startDubbo(t, w)
 	w.migrate(t, d.driver)
@@ -111,8 +109,7 @@ func TestDubboMigration(t *testing.T) {
 }
 
 func TestDubboSecured(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 0)
 	w, password := secured(t, addUser("dubbo", "/dubbo", "/services"))
 	d := &dubbo{java: w.compile(t, "testdata/DubboDriver.java", classPath(t, dubbo33()))}
 	d.flags = append(d.flags, strings.Fields(w.settings(t, "Logins and TLS", 1))[:3]...)

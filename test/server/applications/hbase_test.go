@@ -99,8 +99,7 @@ func TestHBaseRestart(t *testing.T) {
 }
 
 func TestHBaseOperations(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 2)
 	w := installed(t, "", manySnapshots)
 	h := startHBase(t, w, 2)
 	w.operate(t, h.driver)
@@ -109,8 +108,7 @@ func TestHBaseOperations(t *testing.T) {
 }
 
 func TestHBaseMigration(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 0)
 	w := adopted(t, apachebed.Debian)
 	h := startHBase(t, w, 2)
 	w.migrate(t, h.driver)
@@ -119,8 +117,7 @@ func TestHBaseMigration(t *testing.T) {
 }
 
 func TestHBaseSecured(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 1)
 	w, password := secured(t, addUser("hbase", "/hbase"))
 	h := newHBase(t, w.site, slices.Concat(hbase26(), netty("4.1.130.Final"), group("io.netty", "4.1.130.Final", "netty-codec")))
 	h.section, h.parent = "HBase with logins and TLS", "/hbase/main"

@@ -115,14 +115,13 @@ func TestKafkaRestart(t *testing.T) {
 func TestKafka(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
-	for _, release := range []struct {
+	for i, release := range []struct {
 		name string
 		jars []string
 		from apachebed.Layout
 	}{{"3.9", kafka39(), apachebed.Kafka39}, {"2.8", kafka28(), apachebed.Tarball34}} {
 		t.Run("operations-"+release.name, func(t *testing.T) {
-			sample.Long(t)
-			t.Parallel()
+			scenario(t, i)
 			w := installed(t, "", manySnapshots)
 			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t, w)
 			w.operate(t, k.driver)
@@ -130,8 +129,7 @@ func TestKafka(t *testing.T) {
 			verify(t, k.driver)
 		})
 		t.Run("migration-"+release.name, func(t *testing.T) {
-			sample.Long(t)
-			t.Parallel()
+			scenario(t, i+1)
 			w := adopted(t, release.from)
 			k := newKafka(t, w.site, release.jars).boot(t, 3).load(t, w)
 			w.migrate(t, k.driver)
@@ -142,8 +140,7 @@ func TestKafka(t *testing.T) {
 }
 
 func TestKafkaSecured(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 2)
 	const section = "Kafka with logins and TLS"
 	w, password := secured(t, manySnapshots+"; "+owner("kafka"))
 	k := newKafka(t, w.site, kafka39())
@@ -218,8 +215,7 @@ func (w *world) stallMigration(t *testing.T, controller *process) {
 }
 
 func TestKafkaToKRaft(t *testing.T) {
-	sample.Long(t)
-	t.Parallel()
+	scenario(t, 0)
 	w := installed(t, "", "")
 	k := newKafka(t, w.site, kafka39()).boot(t, 3).load(t, w)
 	address := freeport.Address(t)

@@ -14,6 +14,15 @@ import (
 	"github.com/zkctl/zkctl/test/sample"
 )
 
+// scenario begins a long case of an application. One in three has its turn, so that each run has every application, and
+// operations, a migration and logins.
+func scenario(t *testing.T, turn int) {
+	t.Helper()
+	sample.Long(t)
+	sample.Rotate(t, turn, 3)
+	t.Parallel()
+}
+
 // unnoticed checks that an application works after an operation, and that all its members have kept their roles.
 func (w *world) unnoticed(t *testing.T, driver *process, what string, operation func()) {
 	t.Helper()

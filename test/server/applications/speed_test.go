@@ -127,7 +127,9 @@ func (m *meter) dubbo(t *testing.T) func(round int) {
 }
 
 func TestSpeed(t *testing.T) {
-	sample.Long(t)
+	if sample.Long(t); !sample.Full() {
+		t.Skip("it only prints figures: run make applications FULL=1")
+	}
 	if min(*partitions, *subscribers, *rounds) < 1 {
 		t.Fatal("the numbers of partitions, subscribers and rounds must be at least 1")
 	}

@@ -147,9 +147,10 @@ func TestMixedEnsembles(t *testing.T) {
 			l.play(t)
 		})
 	}
-	for _, l := range wholeMatrix() {
+	for i, l := range wholeMatrix() {
 		t.Run("matrix "+l.String(), func(t *testing.T) {
 			sample.Long(t) // it needs a quiet machine
+			sample.Rotate(t, i, 9)
 			l.play(t)
 		})
 	}

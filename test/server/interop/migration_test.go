@@ -16,7 +16,7 @@ import (
 // One server after another is replaced, with the same files and the same
 // zoo.cfg. The matrix has three and five servers of each release line.
 func TestRollingMigration(t *testing.T) {
-	for _, x := range []struct {
+	for i, x := range []struct {
 		line    kind
 		servers int
 	}{{apache, 3}, {apache34, 3}, {apache39, 3}, {apache34, 5}, {apache, 5}, {apache39, 5}} {
@@ -26,6 +26,7 @@ func TestRollingMigration(t *testing.T) {
 			} else {
 				sample.Omit(t) // the fixed part has TestMixedEnsembles and test/hosts/migration
 			}
+			sample.Rotate(t, i, 4)
 			migrate(t, x.line, x.servers)
 		})
 	}

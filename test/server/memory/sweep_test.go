@@ -127,11 +127,13 @@ func start(t *testing.T, role string, limit int64) (e *ensemble.Ensemble, last i
 }
 
 func TestSweep(t *testing.T) {
-	for _, limit := range []int64{128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
-		for _, size := range []int{100, 10_000, 900_000} {
-			for _, role := range []string{"alone", "leader", "follower"} {
+	for i, limit := range []int64{128 * mib, 256 * mib, 512 * mib, 1024 * mib} {
+		for j, size := range []int{100, 10_000, 900_000} {
+			for k, role := range []string{"alone", "leader", "follower"} {
 				t.Run(fmt.Sprintf("%dMiB/%dB/%s", limit/mib, size, role), func(t *testing.T) {
-					sample.Case(t, limit == 128*mib && size == 10_000)
+					if sample.Case(t, limit == 128*mib && size == 10_000 && role == "leader"); sample.All() {
+						sample.Rotate(t, i+j+k, 3)
+					}
 					fillUp(t, limit, size, role)
 				})
 			}

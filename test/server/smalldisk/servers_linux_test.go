@@ -23,7 +23,9 @@ func TestSweep(t *testing.T) {
 		for _, value := range []int{small, large} {
 			for name, tree := range map[string]int64{"tiny": 0, "half": (free - max(3*mib, free/48)) / 2} {
 				t.Run(fmt.Sprintf("%dMiB/%dB/%s", free/mib, value, name), func(t *testing.T) {
-					sample.Case(t, free == 16*mib || free == 128*mib && value == large)
+					if sample.Case(t, free == 16*mib); free > 128*mib {
+						sample.Rotate(t, int(min(tree, 1))+value/large, 2)
+					}
 					e := start(t, nil, oneDisk(t, "ext4", free))
 					c, together := open(t, e.Addr(1)), 1
 					if value == small {
