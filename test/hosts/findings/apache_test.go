@@ -7,68 +7,43 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/sample"
-	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// release is a line of Apache ZooKeeper, and its exact version; "" is Debian's.
-type release struct{ version, exact string }
-
-func releases() []release {
-	return []release{{"3.8", ""}, {"3.9", ensemble.Line39}, {"3.4", ensemble.Line34}}
-}
-
-// hides reports whether a release does not show a fault. 3.4 starts without a valid snapshot and copies the leader's data, and
-// it tells neither its member list nor the size of writes.
-func (r release) hides(code doctor.Code) bool {
-	return r.version == "3.4" && slices.Contains([]doctor.Code{doctor.DataCorrupt, doctor.MembersDiffer, doctor.LargeData}, code)
-}
-
 // TestApache causes the faults on ensembles of Apache ZooKeeper, whose hosts have no zkctl. They are installed as Debian's
-// package does it, with a systemd unit.
+// package does it, with a systemd unit. Each release has its turn with a third of the faults.
 func TestApache(t *testing.T) {
-	testutil.Long(t, "boots hosts")
 	t.Parallel()
-	for _, r := range releases() {
-		t.Run(r.version, func(t *testing.T) {
+	releases := []struct {
+		line, exact string        // exact is "" for Debian's
+		hides       []doctor.Code // it does not show them
+	}{
+		{"3.8", "", nil},
+		{"3.9", ensemble.Line39, nil},
+		// It starts without a valid snapshot and copies the leader's data, and tells neither its member list nor the size of writes.
+		{"3.4", ensemble.Line34, []doctor.Code{doctor.DataCorrupt, doctor.MembersDiffer, doctor.LargeData}},
+	}
+	for i, r := range releases {
+		t.Run(r.line, func(t *testing.T) {
 			t.Parallel()
-			w := newApache(t, r)
-			for _, f := range faults() {
-				if f.apache && !r.hides(f.code) {
-					t.Run(f.title(), func(t *testing.T) {
-						sample.Omit(t)
-						ensemble.ClassPath(t) // or skip
-						w.play(t, f)
-					})
+			w := &world{owner: t, kind: kind{apache: true, release: r.exact, top: "paths: {dataDir: /var/lib/zookeeper, dataLogDir: /var/lib/zookeeper}"}}
+			for j, f := range lists.Filter(faults(), func(f fault) bool { return f.apache }) {
+				if slices.Contains(r.hides, f.code) {
+					continue
 				}
+				f.says, f.step = nil, "" // they are about zkctl's servers
+				t.Run(f.title(), func(t *testing.T) {
+					sample.Omit(t)
+					sample.Rotate(t, i+j, len(releases))
+					ensemble.ClassPath(t) // or skip
+					w.play(t, f)
+				})
 			}
 		})
-	}
-}
-
-// newApache returns the world for an ensemble of Apache ZooKeeper.
-func newApache(t *testing.T, r release) *world {
-	w := newWorld(t, 3)
-	w.place = place{
-		config: "/etc/zookeeper/conf/zoo.cfg", data: "/var/lib/zookeeper", txns: "/var/lib/zookeeper", logFile: "/var/log/zookeeper/zookeeper.log",
-		unit: func(*testbed.Host) string { return "zookeeper" },
-	}
-	w.apache, w.release = true, r.exact
-	return w
-}
-
-// copyRelease puts the jars of the world's release in the place of Debian's.
-func (w *world) copyRelease(t *testing.T) {
-	t.Helper()
-	for _, h := range w.Servers {
-		for _, jar := range ensemble.ReleaseJars(t, w.release) {
-			harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
-		}
-		execIn(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
 	}
 }
 
@@ -104,18 +79,26 @@ log4j.appender.FILE.layout.ConversionPattern=%d{ISO8601} [myid:%X{myid}] - %-5p 
 // installApache starts an empty ensemble of Apache ZooKeeper.
 func (w *world) installApache(t *testing.T) {
 	t.Helper()
+	const data = "/var/lib/zookeeper"
 	lines := []string{
-		"tickTime=500", "initLimit=20", "syncLimit=10", "snapCount=100", "clientPort=2181", "dataDir=" + w.data,
+		"tickTime=500", "initLimit=20", "syncLimit=10", "snapCount=100", "clientPort=2181", "dataDir=" + data,
 		"4lw.commands.whitelist=*", "admin.enableServer=false", "autopurge.purgeInterval=24",
 	}
 	for i, h := range w.Servers {
-		lines = append(lines, fmt.Sprintf("server.%d=%s:2888:3888", i+1, h.Addr))
+		lines = append(lines, fmt.Sprintf("server.%d=%s:2888:3888", i+1, h.Name))
 	}
 	for i, h := range w.Servers {
+		if w.release != "" { // its jars take the place of Debian's
+			for _, jar := range ensemble.ReleaseJars(t, w.release) {
+				harness.CopyIn(t, h, jar, "/opt/release/"+filepath.Base(jar), "644")
+			}
+			execIn(t, h, "cd /usr/share/java && rm zookeeper*.jar && cp metrics-core.jar snappy-java.jar /opt/release")
+		}
 		execIn(t, h, `mkdir -p /etc/zookeeper/conf "$1" /var/log/zookeeper && cd /etc/zookeeper/conf || exit 1
 echo "$2" >zoo.cfg; echo "$3" >log4j.properties; echo "$4" >/etc/systemd/system/zookeeper.service; echo "$5" >"$1"/myid; echo "$6" >environment
 chown -R zookeeper:zookeeper "$1" /var/log/zookeeper; systemctl daemon-reload; systemctl enable -q --now zookeeper`,
-			w.data, strings.Join(lines, "\n"), apacheLogging, apacheUnit, fmt.Sprint(i+1), apacheEnvironment)
+			data, strings.Join(lines, "\n"), apacheLogging, apacheUnit, fmt.Sprint(i+1), apacheEnvironment)
 	}
-	w.inventory(t, map[string]string{"": "paths: {dataDir: /var/lib/zookeeper, dataLogDir: /var/lib/zookeeper}"})
+	w.Write(t, inv, w.inventory())
+	w.Healthy(t, inv)
 }

@@ -2,165 +2,266 @@ package findings
 
 import (
 	"cmp"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/go-zookeeper/zk"
-
-	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/pkg/doctor"
+	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // cases wait for much of their time. The command line is parsed later, and wins
+	os.Exit(ensemble.IntegrationMain(m))
+}
+
+// notice is how long zkctl may take to name a fault from a report. Servers check some things only every few seconds.
+const notice = 6 * time.Second
 
 // An action changes the hosts or the clients of a scene.
 type action func(*testing.T, *scene)
 
-// A fault is something that goes wrong on the hosts of an ensemble, and what zkctl doctor has to say about it.
+// A group is a list of faults that happen one after the other to one kind of ensemble.
+type group struct {
+	name   string
+	kind   kind
+	faults []fault
+}
+
+// A fault is something that goes wrong on the hosts of an ensemble. It has a code, or patterns in says, or both.
 type fault struct {
-	code   doctor.Code
-	name   string // tells faults with the same code apart
-	always bool   // it is in the fixed part of the integration tier
-	apache bool   // also visible on servers of Apache ZooKeeper
+	name    string // if it is not the code
+	report  string // below https://github.com/
+	always  bool   // it is in the fixed part of the integration tier
+	variant bool   // another fault leads to the same advice, so this one takes turns with other variants
+	apache  bool   // also visible on servers of Apache ZooKeeper
 
-	// cause makes it happen to scene.h, a follower. It may expect further findings, or another server's.
+	// cause makes it happen to scene.h, a follower, unless it chooses another host. It may expect other findings.
 	cause action
-	// person does what the advice asks for before the commands, such as to free some space.
-	person action
 
+	code     doctor.Code
+	also     doctor.Code     // a second one that cause expects
 	severity doctor.Severity // if it is not the usual one of the code
 	whole    bool            // the finding concerns the whole ensemble
+	decision bool            // the advice ends with a choice of the operator, so doctor must offer no command
 
-	// stays says why the commands cannot end the finding. until does what ends it, or puts back what the cause needed.
-	stays    string
-	decision bool // the advice ends with a choice of the operator, so doctor must offer no command
-	until    action
+	// says has patterns that must all match what the first finding states. They ignore case, and describe the fault and not a
+	// finding. {leader} is the leader's name or address. The finding must also name scene.h, if that is set.
+	says []string
+
+	// repair is what only a person can do. It happens before the commands, and only if the advice matches step.
+	step   string
+	repair action
+	then   action // ends a finding that the commands cannot end, or checks more
+
+	past    bool // the finding may go on to report it after it has ended
+	remains bool // even after the repair, the hosts are not as they were
 }
 
-func (f fault) title() string { return strings.TrimSpace(string(f.code) + " " + f.name) }
+func (f fault) title() string { return cmp.Or(f.name, string(f.code)) }
 
-// scene is one fault on the hosts of a world.
+// A scene is one fault in a world.
 type scene struct {
 	*world
-	h, leader *testbed.Host
-	expected  []string // findings, as "code severity server"
-	clients   []*zk.Conn
-	stopLoad  func()
+	h, leader   *testbed.Host
+	expected    []string // findings, in the form of label
+	stopClients func()
 }
 
-// expect adds a finding that belongs to the fault. on is nil for one about the whole ensemble.
-func (s *scene) expect(code doctor.Code, severity doctor.Severity, on *testbed.Host) {
-	name := ""
-	if on != nil {
-		name = on.Name
+// TestFindings causes the faults on ensembles that zkctl has installed. The name of a group decides the system of its hosts.
+func TestFindings(t *testing.T) {
+	const turns = 3
+	t.Parallel()
+	variants := lists.Map(lists.Filter(faults(), func(f fault) bool { return f.variant }), fault.title)
+	for _, g := range groups() {
+		t.Run(g.name, func(t *testing.T) {
+			t.Parallel()
+			w := &world{owner: t, kind: g.kind}
+			for _, f := range g.faults {
+				t.Run(f.title(), func(t *testing.T) {
+					if sample.Case(t, f.always); f.variant {
+						sample.Rotate(t, slices.Index(variants, f.title()), turns)
+					}
+					w.play(t, f)
+				})
+			}
+		})
 	}
-	s.expected = append(s.expected, strings.TrimSpace(fmt.Sprintf("%s %s %s", code, severity, name)))
 }
 
-// play causes the fault, waits for its finding, and does what the finding says.
+// Each code has a fault that runs with every seed, or a reason why it cannot have one.
+func TestEveryCodeIsCaused(t *testing.T) {
+	for _, code := range doctor.Codes() {
+		caused := slices.ContainsFunc(faults(), func(f fault) bool { return !f.variant && (f.code == code || f.also == code) })
+		switch reason, listed := notCaused()[code]; {
+		case !caused && !listed:
+			t.Errorf("%s has no fault: add one that causes it on real hosts", code)
+		case caused && listed:
+			t.Errorf("%s has a fault, and also a reason why it has none: %s", code, reason)
+		}
+	}
+}
+
+// play causes a fault, and checks either the advice or the prediction.
 func (w *world) play(t *testing.T, f fault) {
-	w.begin(t)
-	if !w.sound {
-		w.renew(t)
+	if f.report != "" {
+		t.Log("https://github.com/" + f.report)
 	}
-	w.sound = false
-	s := &scene{world: w}
-	s.leader, s.h = w.Roles(t, inv)
-	began := time.Now()
+	s := w.begin(t)
 	f.cause(t, s)
-	if len(s.expected) == 0 || f.whole {
-		on := s.h
-		if f.whole {
-			on = nil
-		}
-		s.expect(f.code, cmp.Or(f.severity, f.code.Severity()), on)
+	var found []fixture.Finding
+	if f.code != "" {
+		found = s.exactly(t, f)
+	} else if found = s.first(t, f); found == nil {
+		s.checkPrediction(t)
+		t.Log("the prediction holds")
+		return
 	}
-	caused := time.Now()
-	findings := s.await(t)
-	t.Logf("caused in %v, found after %v", caused.Sub(began).Round(100*time.Millisecond), time.Since(caused).Round(100*time.Millisecond))
-	for _, found := range findings {
-		t.Log(found)
-		if found.What == "" || found.Why == "" || found.Page == "" || found.Advice == "" || (len(found.Commands) == 0) != f.decision {
-			t.Errorf("the finding says too little: %+v", found)
-		}
+	if pattern := s.lacks(f, found[0]); pattern != "" {
+		t.Fatalf("the first finding does not name the cause: it does not match %s\n%v", pattern, found[0])
 	}
-	if f.person != nil {
-		f.person(t, s)
-	}
-	for _, found := range findings {
-		for _, command := range found.Commands {
-			w.Type(t, command, ":%s/2O/20/\r:wq\r") // in an editor, the operator corrects a mistyped number
-		}
-	}
-	if f.until != nil {
-		f.until(t, s)
-	}
-	flaps := w.noFindings(t)
-	w.sound = !flaps && !t.Failed()
+	s.follow(t, f, found)
+	spotless := s.settle(t, func(x fixture.Finding) bool {
+		return f.code == "" && x.Code == doctor.Code(condition.LinkUnsteady) || f.past && x.Code == found[0].Code
+	})
+	w.sound = spotless && !f.remains && !t.Failed()
 }
 
-// await waits until doctor has exactly the expected findings, and returns them.
-func (s *scene) await(t *testing.T) []fixture.Finding {
+func label(code doctor.Code, severity doctor.Severity, on string) string {
+	return fmt.Sprintf("%s %s %s", code, severity, on)
+}
+
+// expect adds a finding on each of some hosts, or without hosts, one about the whole ensemble.
+func (s *scene) expect(code doctor.Code, severity doctor.Severity, on ...*testbed.Host) {
+	for _, h := range on {
+		s.expected = append(s.expected, label(code, severity, h.Name))
+	}
+	if len(on) == 0 {
+		s.expected = append(s.expected, label(code, severity, ""))
+	}
+}
+
+// flaps reports whether a finding only counts the faults of the last hour, which no repair changes.
+func flaps(f fixture.Finding) bool { return f.Code == doctor.Flapping }
+
+// exactly waits until doctor has the expected findings and no others, and returns them.
+func (s *scene) exactly(t *testing.T, f fault) []fixture.Finding {
 	t.Helper()
+	if severity := cmp.Or(f.severity, f.code.Severity()); f.whole {
+		s.expect(f.code, severity)
+	} else if len(s.expected) == 0 {
+		s.expect(f.code, severity, s.h)
+	}
 	slices.Sort(s.expected)
 	var d fixture.Diagnosis
 	eventually(t, "the finding", func() error {
-		d = s.doctor(t)
-		// The faults before may have made a server flap.
-		d.Findings = slices.DeleteFunc(d.Findings, func(f fixture.Finding) bool { return f.Code == doctor.Flapping })
-		var have []string
-		status := 3
-		for _, f := range d.Findings {
-			have = append(have, strings.TrimSpace(fmt.Sprintf("%s %s %s", f.Code, f.Severity, f.On)))
-			if f.Severity == doctor.Critical {
-				status = 4
-			}
+		d = s.Doctor(t, s.target...)
+		d.Findings = slices.DeleteFunc(d.Findings, flaps)
+		have, status := lists.Map(d.Findings, func(x fixture.Finding) string { return label(x.Code, x.Severity, x.On) }), 3
+		if slices.ContainsFunc(d.Findings, func(x fixture.Finding) bool { return x.Severity == doctor.Critical }) {
+			status = 4
 		}
-		slices.Sort(have)
-		if !slices.Equal(have, s.expected) {
-			return fmt.Errorf("the findings are\n  %s\nand should be\n  %s\n%s", strings.Join(have, "\n  "), strings.Join(s.expected, "\n  "), d.Text())
-		}
-		if d.Status != status {
-			return fmt.Errorf("exit status %d, want %d\n%s", d.Status, status, d.Text())
+		if slices.Sort(have); !slices.Equal(have, s.expected) || d.Status != status {
+			return fmt.Errorf("doctor exits %d with %q, want %d with %q\n%s", d.Status, have, status, s.expected, d.Text())
 		}
 		return nil
 	})
 	return d.Findings
 }
 
-// TestFindings causes one fault after the other on an ensemble of three hosts.
-func TestFindings(t *testing.T) {
-	testutil.Long(t, "boots hosts")
-	t.Parallel()
-	w := newWorld(t, 3)
-	for _, f := range faults() {
-		t.Run(f.title(), func(t *testing.T) {
-			sample.Case(t, f.always)
-			w.play(t, f)
-		})
+// first returns the first finding as soon as it names the cause, or else when zkctl has had its time. It returns none if status and
+// doctor are content then.
+func (s *scene) first(t *testing.T, f fault) []fixture.Finding {
+	t.Helper()
+	for due := time.Now().Add(notice); ; time.Sleep(time.Until(due)) {
+		late := !time.Now().Before(due)
+		d := s.Doctor(t, s.target...)
+		if found := slices.DeleteFunc(slices.Clone(d.Findings), flaps); len(found) > 0 && (late || s.lacks(f, found[0]) == "") {
+			return found[:1]
+		}
+		if late {
+			if r := s.Zkctl(t, "status", "-i", inv); r.Code != 0 || d.Status != 0 && len(d.Findings) == 0 {
+				t.Fatalf("something is wrong, but doctor has no finding and exits %d:\n%s", d.Status, r.All())
+			}
+			return nil
+		}
 	}
 }
 
-// Each code has an entry in the table, or a reason why it cannot have one.
-func TestEveryCodeIsCaused(t *testing.T) {
-	caused := make(map[doctor.Code]bool)
-	for _, f := range append(faults(), leaderFaults()...) {
-		caused[f.code] = true
+// lacks returns a pattern of the cause that a finding does not match, or "". The general explanation of a finding does not count.
+func (s *scene) lacks(f fault, found fixture.Finding) string {
+	named := func(h *testbed.Host) string {
+		return fmt.Sprintf(`\b(%s|%s)\b`, h.Name, regexp.QuoteMeta(h.Addr.String()))
 	}
-	for _, code := range doctor.Codes() {
-		switch reason, listed := notCaused()[code]; {
-		case !caused[code] && !listed:
-			t.Errorf("%s has no fault: add one that causes it on real hosts", code)
-		case caused[code] && listed:
-			t.Errorf("%s has a fault, and also a reason why it has none: %s", code, reason)
+	patterns := slices.Clone(f.says)
+	if s.h != nil && f.says != nil {
+		patterns = append(patterns, named(s.h))
+	}
+	for _, pattern := range patterns {
+		if pattern = strings.ReplaceAll(pattern, "{leader}", named(s.leader)); !matches(pattern, found.On+": "+found.What) {
+			return pattern
 		}
 	}
+	return ""
+}
+
+func matches(pattern, text string) bool {
+	return regexp.MustCompile("(?is)" + pattern).MatchString(text)
+}
+
+// follow does what some findings advise.
+func (s *scene) follow(t *testing.T, f fault, found []fixture.Finding) {
+	t.Helper()
+	for _, x := range found {
+		if t.Log(x); x.What == "" || x.Why == "" || x.Page == "" || x.Advice == "" || (len(x.Commands) == 0) != f.decision {
+			t.Errorf("the finding says too little: %+v", x)
+		}
+	}
+	if !matches(f.step, found[0].Advice) {
+		t.Logf("the advice does not match %s, so its commands alone must repair the fault", f.step)
+	} else if f.repair != nil {
+		f.repair(t, s)
+	}
+	for _, x := range found {
+		for _, command := range x.Commands {
+			if s.Type(t, command, ":%s/2O/20/e\r:x\r"); t.Failed() { // in an editor, the operator corrects a mistyped number
+				t.FailNow()
+			}
+		}
+	}
+	if f.then != nil {
+		f.then(t, s)
+	}
+}
+
+// settle waits until the ensemble is healthy, and doctor has no note and only excused findings. It reports whether it has none.
+func (w *world) settle(t *testing.T, excused func(fixture.Finding) bool) (spotless bool) {
+	t.Helper()
+	eventually(t, "no finding", func() error {
+		d := w.Doctor(t, "-i", inv)
+		if spotless = len(d.Findings) == 0; spotless && strings.Contains(fmt.Sprint(d.Notes), "and 128 writes") {
+			t.Log(d.Notes) // Apache also counts false digest mismatches
+			w.Fill(t, 128, 10, w.Servers...)
+		}
+		open := slices.ContainsFunc(d.Findings, func(x fixture.Finding) bool { return !flaps(x) && (excused == nil || !excused(x)) })
+		if open || spotless && d.Status != 0 || len(d.Notes) > 0 {
+			return fmt.Errorf("doctor exits %d\n%s%v", d.Status, d.Text(), d.Notes)
+		}
+		if r := w.Zkctl(t, "status", "-i", inv); r.Code != 0 {
+			return errors.New(r.All())
+		}
+		return nil
+	})
+	return spotless
 }

@@ -1,7 +1,6 @@
 package findings
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,42 +10,46 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
+	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-var healthy = flag.Duration("findings.healthy", 10*time.Minute, "examine a healthy ensemble under load for this `time`, every 30 s")
-
 // The load of TestHealthy. It leaves more than half of two cores idle.
 const (
 	sessions  = 90
-	pause     = 500 * time.Millisecond // on average, between two requests of a session
+	interval  = 500 * time.Millisecond // on average, between two requests of a session
 	lookEvery = 30 * time.Second
 )
 
-// TestHealthy examines a healthy ensemble under load, which must have no finding.
+// TestHealthy examines a healthy ensemble under load, which must have no finding. The findings about clients need up to 70 s,
+// and those about the growth of subtrees need the ten minutes of a full run.
 func TestHealthy(t *testing.T) {
 	sample.Long(t)
-	w := newWorld(t, 3)
-	w.begin(t)
+	t.Parallel()
+	duration := 90 * time.Second
+	if sample.Full() {
+		duration = 10 * time.Minute
+	}
+	w := &world{Fixture: fixture.Boot(t, kind{}.options()).WithOperator(t).Case(t)}
 	args := []string{"init"} // it has the settings of a new user
 	for _, h := range w.Servers {
 		args = append(args, h.Addr.String())
 	}
 	w.Write(t, inv, w.OK(t, args...).Stdout)
-	w.OK(t, "install", "-i", inv, "--yes")
-	w.noFindings(t)
+	w.SetUp().OK(t, "install", "-i", inv, "--yes")
+	w.settle(t, nil)
 
 	ops := w.mixedLoad(t)
 	looks := 0
-	for end := time.Now().Add(*healthy); time.Now().Before(end); looks++ {
+	for end := time.Now().Add(duration); time.Now().Before(end); looks++ {
 		time.Sleep(min(lookEvery, time.Until(end)))
-		if d := w.doctor(t); d.Status != 0 || len(d.Findings)+len(d.Notes) > 0 {
+		if d := w.Doctor(t, "-i", inv); d.Status != 0 || len(d.Findings)+len(d.Notes) > 0 {
 			t.Fatalf("after %d examinations and %d requests: exit status %d\n%s%v", looks, ops.Load(), d.Status, d.Text(), d.Notes)
 		}
 	}
 	t.Logf("%d examinations without a finding during %d requests", looks, ops.Load())
-	if enough := int64(healthy.Seconds()) * sessions / 4; ops.Load() < enough {
+	if enough := int64(duration.Seconds()) * sessions / 4; ops.Load() < enough {
 		t.Errorf("the clients made only %d requests, and should make %d", ops.Load(), enough)
 	}
 }
@@ -73,7 +76,7 @@ func (w *world) mixedLoad(t *testing.T) *atomic.Int64 {
 				select {
 				case <-quit:
 					return
-				case <-time.After(rand.N(2 * pause)):
+				case <-time.After(rand.N(2 * interval)):
 				}
 				if request(conn, own, fmt.Sprintf("/load/s%03d", rand.N(sessions))) == nil {
 					ops.Add(1)

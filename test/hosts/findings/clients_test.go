@@ -1,4 +1,4 @@
-package faults
+package findings
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil/rawconn"
+	"github.com/zkctl/zkctl/test/internal/hostclient"
+	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // A client uses one connection until that ends. It calls did when it has done what makes it a fault.
@@ -45,6 +47,24 @@ func clients(n, times int, c client) action {
 			}
 			return nil
 		})
+	}
+}
+
+// load starts n writers, which use one session and write size bytes as fast as they get answers.
+func (s *scene) load(t *testing.T, n, size int, hosts ...*testbed.Host) {
+	t.Helper()
+	conn, _ := s.Connect(t, hosts)
+	path, data := fmt.Sprint("/load", n), make([]byte, size)
+	hostclient.Create(t, conn, path, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	// The writers stop first: on a closed session they would spin, and starve the testbed's relays, which run in this process.
+	s.stopClients = func() { cancel(); conn.Close() }
+	for range n {
+		go func() {
+			for ctx.Err() == nil {
+				_, _ = conn.Set(path, data, -1) // only the load matters
+			}
+		}()
 	}
 }
 

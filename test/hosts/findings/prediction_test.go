@@ -1,7 +1,6 @@
-package faults
+package findings
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -9,34 +8,46 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"github.com/zkctl/zkctl/test/harness"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
+// soon limits the time that a server may take to serve again.
+var soon = harness.Within(30 * time.Second)
+
 // checkPrediction does what a healthy ensemble must survive. The jobs come first, because a reboot starts a stopped timer or
-// cron. The host of the fault has the first turn, because a failure ends the test.
+// cron. All servers restart, so that the leader changes. Only a full run has the jobs and the reboots of hosts without the fault.
 func (s *scene) checkPrediction(t *testing.T) {
 	t.Helper()
-	hosts := s.Servers
-	if s.h != nil {
-		hosts = append([]*testbed.Host{s.h}, s.Others(s.h)...)
+	hosts := append(s.concerned(), s.Others(s.concerned()...)...)
+	tried := s.concerned()
+	if sample.Full() {
+		tried = hosts
 	}
-	s.runJobs(t)
+	for _, h := range tried {
+		soon(t, "status and doctor were content, so "+h.Name+" must write snapshots", func() error {
+			s.Fill(t, 100, 10, s.Servers...)
+			_, err := s.try(t, h, jobs+`not purged || fail "it has $(snapshots) snapshots"`)
+			return err
+		})
+		s.predicted(t, h, "the jobs run", jobs+`scheduled; fire; within purged "the purge has not deleted snapshots"; within backed_up "there is no backup"`)
+	}
 	for _, h := range hosts {
-		s.predicted(t, "the server of "+h.Name+" stops", s.run(t, h, "service stop"))
+		s.predicted(t, h, "the server stops", "service stop")
 		s.serve(t, "while the server of "+h.Name+" is stopped", s.Others(h))
-		s.predicted(t, "the server of "+h.Name+" starts again", s.run(t, h, "service start"))
+		s.predicted(t, h, "the server starts again", "service start")
 		s.serve(t, "after the restart of "+h.Name, hosts)
 	}
-	for _, h := range hosts {
-		s.predicted(t, h.Name+" reboots", h.Reboot(t.Context()))
+	for _, h := range tried {
+		must(t, h.Reboot(t.Context()))
 		s.serve(t, "after the reboot of "+h.Name, hosts)
-		s.predicted(t, "the jobs of "+h.Name+" are scheduled after a reboot", s.run(t, h, jobs+"scheduled"))
+		s.predicted(t, h, "the jobs are scheduled after a reboot", jobs+"scheduled")
 	}
 }
 
-func (s *scene) predicted(t *testing.T, what string, err error) {
+func (s *scene) predicted(t *testing.T, h *testbed.Host, what, script string) {
 	t.Helper()
-	if err != nil {
+	if _, err := s.try(t, h, script); err != nil {
 		t.Fatalf("status and doctor were content, but it is not true that %s: %v", what, err)
 	}
 }
@@ -72,6 +83,7 @@ scheduled() {
 }
 fire() {
 	rm -f /var/backups/zkctl/*.tar.gz
+	touch -d '30 days ago' $data/version-2/snapshot.* $txns/version-2/log.* # the purge keeps recent files
 	if [ -d /run/systemd/system ]; then
 		for job in purge backup; do timeout 30 systemctl start "$(systemctl show --value -p Unit $unit-$job.timer)"; done
 		return
@@ -85,23 +97,3 @@ purged() { [ "$(snapshots)" -le 3 ]; }
 backed_up() { ls /var/backups/zkctl/*.tar.gz >/dev/null 2>&1; }
 within() { for _ in $(seq 150); do ! "$1" || return 0; sleep 0.1; done; fail "$2"; }
 `
-
-// runJobs gives the purge something to delete, and lets the scheduler of each host start the jobs.
-func (s *scene) runJobs(t *testing.T) {
-	t.Helper()
-	soon(t, "status and doctor were content, so the servers must write snapshots", func() error {
-		s.Fill(t, 100, 10, s.Servers...)
-		var errs []error
-		for _, h := range s.Servers {
-			errs = append(errs, s.run(t, h, jobs+`not purged || fail "it has $(snapshots) snapshots"`))
-		}
-		return errors.Join(errs...)
-	})
-	harness.Each(t, s.Servers, func(h *testbed.Host) error {
-		const script = `scheduled; fire; within purged "the purge has not deleted snapshots"; within backed_up "there is no backup"`
-		if err := s.run(t, h, jobs+script); err != nil {
-			return fmt.Errorf("status and doctor were content, but it is not true that the jobs run: %w", err)
-		}
-		return nil
-	})
-}
