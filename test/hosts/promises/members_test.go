@@ -11,7 +11,6 @@ import (
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/need"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -27,7 +26,7 @@ func awaitLog(t *testing.T, h *testbed.Host, text string) {
 }
 
 func TestDefaultsAdmitOnlyMembers(t *testing.T) {
-	sample.Case(t, true)
+	begin(t, true)
 	f, _ := installed(t, 3)
 	for _, h := range f.Servers {
 		if f.AdmitsStranger(t.Context(), h) {
@@ -38,8 +37,12 @@ func TestDefaultsAdmitOnlyMembers(t *testing.T) {
 	if want := []string{"login-not-required", "znodes-writable", "clients-without-tls"}; !slices.Equal(codes, want) {
 		t.Errorf("doctor --security reports %q, want %q", codes, want)
 	}
+}
 
-	// A host that leaves while it is down boots with a password that no longer counts.
+// A host that leaves while it is down boots with a password that no longer counts.
+func TestRemovedHostStaysOut(t *testing.T) {
+	begin(t, false)
+	f, _ := installed(t, 3)
 	leader, gone := f.Roles(t, hostsFile)
 	harness.Must(t, gone.Kill(t.Context()))
 	f.OK(t, "remove", fmt.Sprint("zk", 1+slices.Index(f.Servers, gone)), "-i", hostsFile, "--yes")
@@ -51,11 +54,11 @@ func TestDefaultsAdmitOnlyMembers(t *testing.T) {
 
 // An installed ensemble does not lock a server out silently when it gets the password.
 func TestPasswordNamesOutsiders(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	f := fixture.Boot(t, testbed.Options{Hosts: 4, NoSync: true}).Case(t)
 	const hosts = "ssh: {user: root}\nhosts: [{name: zk1, address: 10.77.0.11}, {name: zk2, address: 10.77.0.12}, {name: zk3, address: 10.77.0.13}]\n"
 	f.Write(t, hostsFile, hosts+"auth: {servers: {open: true}}\n")
-	f.OK(t, "install", "-i", hostsFile, "--yes")
+	f.SetUp().OK(t, "install", "-i", hostsFile, "--yes")
 	if !f.AdmitsStranger(t.Context(), f.Servers[0]) {
 		t.Error("an open server does not talk to a stranger")
 	}
@@ -78,9 +81,10 @@ func TestPasswordNamesOutsiders(t *testing.T) {
 
 // The hosts know themselves as 127.0.1.1, as Debian's installer has it, so a clone starts without any change.
 func TestCloneGetsNoVote(t *testing.T) {
+	t.Parallel()
 	for name, prepare := range map[string]string{"with its data": ":", "empty": "rm -r /var/lib/zkctl/*/version-2"} {
 		t.Run(name, func(t *testing.T) {
-			sample.Case(t, name == "with its data")
+			begin(t, name == "with its data")
 			f := fixture.Boot(t, testbed.Options{Hosts: 4, NoSync: true}).Case(t)
 			first, second, original, clone := f.Servers[0], f.Servers[1], f.Servers[2], f.Servers[3]
 			const ownName = `names=$(sed "s/^.* $1\$/127.0.1.1 $1/" /etc/hosts) && echo "$names" >/etc/hosts`
@@ -90,7 +94,7 @@ func TestCloneGetsNoVote(t *testing.T) {
 				text += fmt.Sprintf("  - {name: %s, address: %[1]s, clientAddress: %s, ssh: {address: %[2]s}}\n", h.Name, h.Addr)
 			}
 			f.Write(t, hostsFile, text)
-			f.OK(t, "install", "-i", hostsFile, "--yes")
+			f.SetUp().OK(t, "install", "-i", hostsFile, "--yes")
 			harness.Must(t, original.CloneTo(t.Context(), clone))
 			harness.Must(t, second.Kill(t.Context()))
 			f.OK(t, "znode", "create", "/acked", "--servers", first.Addr.String()+","+original.Addr.String())
@@ -116,7 +120,7 @@ func TestCloneGetsNoVote(t *testing.T) {
 
 // Each host's connections come from an address that no member list has.
 func TestMembersBehindNAT(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	need.Program(t, "nft", "nftables")
 	f := fixture.Boot(t, testbed.Options{Hosts: 3, NoSync: true}).Case(t)
 	for i, h := range f.Servers {

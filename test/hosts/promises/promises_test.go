@@ -3,6 +3,7 @@
 package promises
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -18,7 +19,17 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-func TestMain(m *testing.M) { os.Exit(ensemble.IntegrationMain(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // a case waits for about half of its time; the command line is parsed later, and wins
+	os.Exit(ensemble.IntegrationMain(m))
+}
+
+// begin marks a case, which runs beside the others.
+func begin(t *testing.T, always bool) {
+	t.Helper()
+	sample.Case(t, always)
+	t.Parallel()
+}
 
 // installed returns an ensemble with the inventory of zkctl init, and the addresses of its hosts.
 func installed(t *testing.T, hosts int) (*fixture.Fixture, []string) {
@@ -29,14 +40,14 @@ func installed(t *testing.T, hosts int) (*fixture.Fixture, []string) {
 		addresses = append(addresses, h.Addr.String())
 	}
 	f.Expect(t, 0, "zkctl init "+strings.Join(addresses, " ")+" >hosts.yaml")
-	f.Expect(t, 0, "zkctl install -i hosts.yaml --yes")
+	f.SetUp().Expect(t, 0, "zkctl install -i hosts.yaml --yes")
 	return f, addresses
 }
 
 // The applications go on writing while each host is patched. A patch takes longer than the time for which a new leader keeps
 // all transactions in memory, so the former leader gets a snapshot too.
 func TestPatchBesideBusyApplications(t *testing.T) {
-	sample.Case(t, true)
+	begin(t, false)
 	f, addresses := installed(t, 3)
 	f.OK(t, "znode", "create", "/busy", "-i", "hosts.yaml")
 	f.OK(t, "restart", "-i", "hosts.yaml", "--yes", "--run",
@@ -44,18 +55,18 @@ func TestPatchBesideBusyApplications(t *testing.T) {
 }
 
 func TestRemoveFourthVoter(t *testing.T) {
-	sample.Case(t, true)
+	begin(t, true)
 	f, _ := installed(t, 4)
-	f.OK(t, "leader", "move", "zk3", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "leader", "move", "zk3", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
 }
 
 // The machine that the leader has left takes the place of another one.
 func TestReplaceOntoRemovedHost(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	f, addresses := installed(t, 4)
-	f.OK(t, "leader", "move", "zk4", "-i", "hosts.yaml", "--yes")
-	f.OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "leader", "move", "zk4", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "remove", "zk4", "-i", "hosts.yaml", "--yes")
 	replace := "zkctl replace zk1 --address " + addresses[3] + " -i hosts.yaml --yes"
 	out := f.Expect(t, 1, replace, addresses[3]+" has the data of server 4", "ssh root@"+addresses[3]+" mv ").All()
 	for _, move := range regexp.MustCompile(`mv \S+ \S+`).FindAllString(out, -1) {
@@ -66,15 +77,15 @@ func TestReplaceOntoRemovedHost(t *testing.T) {
 
 // An application has set an ACL of its own, and a disk is lost.
 func TestReplaceLeavesACLs(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	f := fixture.Boot(t, testbed.Options{Hosts: 3, NoSync: true}).Case(t)
 	f.Write(t, "hosts.yaml", `ssh: {user: root}
 auth: {acls: [{path: /app, acl: ["world:anyone:cdrwa"]}]}
 hosts: [{name: zk1, address: 10.77.0.11}, {name: zk2, address: 10.77.0.12}, {name: zk3, address: 10.77.0.13}]
 `)
-	f.OK(t, "install", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "install", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "znode", "create", "/app/own", "--acl", "world:anyone:ra", "-i", "hosts.yaml")
-	f.OK(t, "stop", "-i", "hosts.yaml", "--only", "zk2", "--yes")
+	f.SetUp().OK(t, "stop", "-i", "hosts.yaml", "--only", "zk2", "--yes")
 	harness.Exec(t, f.Servers[1], "rm -r /var/lib/zkctl/zkdata /var/lib/zkctl/zkdatalog")
 	f.OK(t, "replace", "zk2", "-i", "hosts.yaml", "--yes")
 	if out := f.OK(t, "znode", "getAcl", "/app/own", "-i", "hosts.yaml").Stdout; strings.Contains(out, "cdrwa") {
@@ -85,7 +96,7 @@ hosts: [{name: zk1, address: 10.77.0.11}, {name: zk2, address: 10.77.0.12}, {nam
 // The priority makes the new server the next leader. Each new server joins before the restarts, so these keep the quorum. The others must
 // dial a server with a lower id back, at an address that they do not know yet.
 func TestReplaceOntoAnotherAddress(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	f := fixture.Boot(t, testbed.Options{Hosts: 5, NoSync: true}).Case(t)
 	f.Write(t, "hosts.yaml", `ssh: {user: root}
 hosts:
@@ -93,8 +104,8 @@ hosts:
   - {name: zk2, address: 10.77.0.12}
   - {name: zk3, address: 10.77.0.13, leaderPriority: 10}
 `)
-	f.OK(t, "install", "-i", "hosts.yaml", "--yes")
-	f.OK(t, "leader", "move", "zk1", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "install", "-i", "hosts.yaml", "--yes")
+	f.SetUp().OK(t, "leader", "move", "zk1", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "replace", "zk3", "--address", "10.77.0.14", "-i", "hosts.yaml", "--yes")
 	f.OK(t, "replace", "zk1", "--address", "10.77.0.15", "-i", "hosts.yaml", "--yes")
 	testutil.Lacks(t, f.OK(t, "events", "--since", "1h", "-i", "hosts.yaml").Stdout, "no quorum")
@@ -102,7 +113,7 @@ hosts:
 
 // Since 3.5, Apache ZooKeeper answers only srvr unless its configuration says otherwise.
 func TestMigrateDefaultWhitelist(t *testing.T) {
-	sample.Case(t, true)
+	begin(t, false)
 	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1})
 	harness.Exec(t, b.Servers[0], "sed -i /whitelist/d $1 && systemctl restart zookeeper", b.Site.Config)
 	b.WaitServing(t)
@@ -113,10 +124,10 @@ func TestMigrateDefaultWhitelist(t *testing.T) {
 
 // The last server of Apache ZooKeeper has a port for JMX, which the others no longer have.
 func TestStartTheLastApacheServer(t *testing.T) {
-	sample.Omit(t)
+	begin(t, false)
 	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Tarball34})
 	b.Expect(t, 0, "zkctl adopt h1 >hosts.yaml")
-	b.OK(t, "migrate", "--only", "h1", "--only", "h2", "-i", "hosts.yaml", "--yes")
+	b.SetUp().OK(t, "migrate", "--only", "h1", "--only", "h2", "-i", "hosts.yaml", "--yes")
 	b.OK(t, "stop", "--only", "h3", "-i", "hosts.yaml", "--yes")
 	b.OK(t, "start", "--only", "h3", "-i", "hosts.yaml")
 }
