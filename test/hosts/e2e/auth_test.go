@@ -47,8 +47,8 @@ func passwordOf(name, version string) string { return name + `"\; ä:` + hush + 
 
 // TestSecureRunningEnsemble switches logins and TLS on while a client with credentials writes. Then it replaces all passwords.
 func TestSecureRunningEnsemble(t *testing.T) {
-	w := boot(t, testbed.Plain, 3)
-	inv := w.installed(t)
+	w := boot(t, testbed.Plain, installed)
+	inv := w.inv
 	stranger, _ := w.Connect(t, w.Servers)
 	for _, znode := range []string{"/app", "/app/a", "/app/a/b", "/app/public", "/app/public/c"} {
 		gozk.Create(t, stranger, znode, "", 0)

@@ -21,21 +21,19 @@ const (
 // scheduledBackups waits until the timer or cron has made backups while one host has no power, and restores a copy on
 // hosts that have lost everything.
 func scheduledBackups(t *testing.T, w *world) {
-	plain := w.installed(t)
+	plain := w.inv
 	k, pids := w.keep(t, w.Servers), w.pids(t)
-	harness.ExecAll(t, w.Servers, "rm -rf "+backupDir+" "+copiesDir+" && install -d -o zookeeper "+copiesDir)
-	began := time.Now()
-	inv := w.scheduleBackup(t, began.Add(-10*time.Minute))
-	took := time.Since(began) // the next schedule takes about as long to install
+	harness.ExecAll(t, w.Servers, "install -d -o zookeeper "+copiesDir)
+	inv := w.scheduleBackup(t, &w.Fixture, time.Now().Add(-10*time.Minute))
 	says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
 	w.wantPIDs(t, pids)
 	w.awaitText(t, "last backup: none yet", "status", "-i", inv)
 
 	// The hosts get the time while all of them run. If the machine is too slow for that, they get a later one.
 	away := w.Others(w.Leader(t, inv))[0]
-	for margin := took; ; margin *= 2 {
+	for margin := 8 * time.Second; ; margin *= 2 {
 		due := time.Now().Add(margin).Truncate(time.Minute).Add(time.Minute)
-		inv = w.scheduleBackup(t, due)
+		inv = w.scheduleBackup(t, w.SetUp(), due)
 		must(t, away.Kill(t.Context()))
 		if time.Until(due) > time.Second {
 			time.Sleep(time.Until(due))
@@ -67,18 +65,17 @@ func scheduledBackups(t *testing.T, w *world) {
 	harness.ExecAll(t, w.Servers, `! ls /etc/zkctl /etc/cron.d /etc/systemd/system /etc/systemd/system/timers.target.wants /var/log/zkctl 2>/dev/null | grep -v backup.log | grep backup`)
 	execIn(t, h, "ls "+backupDir+"/*.tar.gz")
 
-	w.bare(t)
-	w.OK(t, "restore", "-i", w.installed(t), "--yes", file)
+	w.Wipe(t, w.Servers...)
+	w.OK(t, "restore", "-i", w.install(t, inventorySpec{}), "--yes", file)
 	w.verify(t, k, plain)
-	w.bare(t) // the next scene gets ordinary zxids
 }
 
-// scheduleBackup installs a backup that runs each hour at the minute of due, and returns the inventory.
-func (w *world) scheduleBackup(t *testing.T, due time.Time) string {
+// scheduleBackup lets an operator install a backup that runs each hour at the minute of due, and returns the inventory.
+func (w *world) scheduleBackup(t *testing.T, operator *fixture.Fixture, due time.Time) string {
 	t.Helper()
 	const section = `backup: {dir: %s, schedule: "*:%02d", stagger: 1s, keep: 1, copy: 'cp "$ZKCTL_BACKUP_FILE" /srv/copies/new && mv /srv/copies/new "/srv/copies/$(basename "$ZKCTL_BACKUP_FILE")"'}`
 	inv := w.inventory(t, inventorySpec{extra: fmt.Sprintf(section, backupDir, due.Minute())})
-	saysNot(t, w.OK(t, "install", "-i", inv, "--yes", "--revert").All(), copiesDir)
+	saysNot(t, operator.OK(t, "install", "-i", inv, "--yes", "--revert").All(), copiesDir)
 	return inv
 }
 

@@ -10,7 +10,7 @@ import (
 // backupAndRestore takes a backup while one host is away, and restores it: first on all hosts, then on two of three. The
 // third one must not bring its data into the ensemble, and can join again.
 func backupAndRestore(t *testing.T, w *world) {
-	inv, dir := w.installed(t), t.TempDir()
+	inv, dir := w.inv, t.TempDir()
 	k := w.keep(t, w.Servers)
 	away := w.Others(w.Leader(t, inv))[0]
 	must(t, away.Unplug(t.Context()))
@@ -36,9 +36,9 @@ func backupAndRestore(t *testing.T, w *world) {
 	says(t, w.Exits(t, 3, "restore", "-i", inv, "--yes", file).All(), "not restored: "+away.Name)
 	must(t, w.Heal(t.Context()))
 	w.hasNot(t, w.Others(away), "/later")
-	w.OK(t, "stop", "-i", inv, "--only", away.Name, "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", away.Name, "--yes")
 	execIn(t, away, hostBinary+" server rejoin --config /etc/zkctl/zoo.cfg --yes")
-	w.OK(t, "start", "-i", inv, "--only", away.Name)
+	w.SetUp().OK(t, "start", "-i", inv, "--only", away.Name)
 	w.verify(t, k, inv)
 	w.hasNot(t, w.Servers, "/later")
 }

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,7 +20,7 @@ import (
 // rollingChange changes a key of zoo.cfg while a client writes. The servers are
 // restarted one after another, the leader last.
 func rollingChange(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	leader := w.Leader(t, inv)
 	changed := w.inventory(t, inventorySpec{config: []string{"snapCount: 20000"}})
 
@@ -49,14 +48,15 @@ func rollingChange(t *testing.T, w *world) {
 // upgradeBinary upgrades zkctl and goes back while a client writes. Each way
 // takes one election, because the leader restarts last.
 func upgradeBinary(t *testing.T, w *world) {
-	inv := w.installed(t)
-	next, old := w.build(t, "v9.9.9", "2099-01-01 00:00 UTC"), w.build(t, "v0.0.1", "2020-01-01 00:00 UTC")
+	inv := w.inv
+	next := filepath.Join(w.Dir, "zkctl-next")
+	must(t, cli.Build(next, "-buildvcs=false", "-ldflags", "-s -w -X main.version=v9.9.9 -X 'main.date=2099-01-01 00:00 UTC'"))
 	w.replaceProgram(t, inv, "v9.9.9", "upgrade", "--binary", next)
 	for _, h := range w.Servers {
 		saysNot(t, execIn(t, h, hostBinary+".previous version"), "v9.9.9")
 	}
-	r := w.Exits(t, 1, "upgrade", "-i", inv, "--yes", "--binary", old)
-	says(t, r.All(), "nothing was changed", "v0.0.1 (2020-01-01 00:00 UTC) is older than the installed v9.9.9", "--allow-downgrade")
+	r := w.Exits(t, 1, "upgrade", "-i", inv, "--yes", "--binary", w.Program)
+	says(t, r.All(), "nothing was changed", "is older than the installed v9.9.9 (2099-01-01 00:00 UTC)", "--allow-downgrade")
 	w.replaceProgram(t, inv, "", "rollback")
 	const undoes = "this undoes the rollback"
 	says(t, w.OK(t, "plan", "-i", inv, "--binary", next).Stdout, undoes)
@@ -67,14 +67,6 @@ func upgradeBinary(t *testing.T, w *world) {
 	says(t, w.OK(t, "rollback", "-i", inv).Stdout, "nothing to do", "no host keeps an earlier version")
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.tidy(t)
-}
-
-// build returns the path of a zkctl with this version.
-func (w *world) build(t *testing.T, version, date string) string {
-	t.Helper()
-	path := filepath.Join(w.Dir, "zkctl-"+version)
-	must(t, cli.Build(path, "-buildvcs=false", "-ldflags", fmt.Sprintf("-s -w -X main.version=%s -X 'main.date=%s'", version, date)))
-	return path
 }
 
 // replaceProgram runs upgrade or rollback. It checks that the servers restart
@@ -115,13 +107,14 @@ func (w *world) midway(t *testing.T, h *testbed.Host, timeout string, fault func
 	says(t, out, h.Name, "not done")
 	check(out)
 	harness.Repair(t, w.Testbed)
-	says(t, w.OK(t, "install", "-i", w.installed(t)).Stdout, "nothing to do")
+	w.OK(t, "install", "-i", inv, "--yes")
+	w.Healthy(t, inv)
+	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.tidy(t)
 }
 
 // interrupted closes the terminal. Other scenes press Ctrl-C.
 func interrupted(t *testing.T, w *world) {
-	w.bare(t)
 	w.midway(t, w.Servers[2], "2m", func(zkctl *os.Process) error { return zkctl.Signal(syscall.SIGHUP) }, func(out string) {
 		says(t, out, "h1", "h2", "interrupt", "run the command again")
 	})
@@ -130,7 +123,6 @@ func interrupted(t *testing.T, w *world) {
 // diskFull fills the disk of one host, first before the installation and then during it. The first time, zkctl names the host
 // before it changes anything.
 func diskFull(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers[1]
 	must(t, h.FillDisk(t.Context(), "/var/lib"))
 	says(t, w.Exits(t, 1, "install", "-i", w.inventory(t, inventorySpec{}), "--yes").All(), "h2", "free", "nothing was changed")
@@ -144,9 +136,8 @@ func diskFull(t *testing.T, w *world) {
 
 // powerCutMidway cuts the power of a host. zkctl finishes the others.
 func powerCutMidway(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers[2]
-	w.midway(t, h, "20s", func(*os.Process) error { return h.Kill(t.Context()) }, func(string) {
+	w.midway(t, h, "10s", func(*os.Process) error { return h.Kill(t.Context()) }, func(string) {
 		harness.ExecAll(t, w.Others(h), "test -x "+hostBinary+" && test -f /etc/zkctl/zoo.cfg")
 	})
 }
@@ -161,7 +152,6 @@ func (w *world) tidy(t *testing.T) {
 
 // hostAway: one host does not answer. zkctl reports the others, and does what they allow.
 func hostAway(t *testing.T, w *world) {
-	w.bare(t)
 	must(t, w.Servers[1].Unplug(t.Context()))
 	inv := w.inventory(t, inventorySpec{ssh: "user: root, connectTimeout: 3s"})
 	r := w.Exits(t, 1, "install", "-i", inv, "--yes")
@@ -173,8 +163,7 @@ func hostAway(t *testing.T, w *world) {
 	says(t, r.All(), "h2")
 	must(t, w.Heal(t.Context()))
 
-	w.OK(t, "install", "-i", inv, "--yes")
-	w.Healthy(t, inv)
+	w.SetUp().OK(t, "install", "-i", inv, "--yes")
 	away := w.Others(w.Leader(t, inv))[0]
 	must(t, away.Unplug(t.Context()))
 	one, two := w.Others(away)[0].Name, w.Others(away)[1].Name
@@ -199,10 +188,8 @@ until [ -e /run/taken ]; do kill -0 $! || { cat /run/taker.log >&2; exit 1; }; s
 
 // portTaken: another program uses a port.
 func portTaken(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers[0]
 	execIn(t, h, takePort)
-	defer execIn(t, h, `kill $(cat /run/taker); rm -f /run/taken`)
 	inv := w.inventory(t, inventorySpec{})
 	r := w.Exits(t, 1, "install", "-i", inv, "--yes")
 	says(t, r.All(), "h1", "2181", "in use by process "+execIn(t, h, "cat /run/taker"), "python3", "nothing was changed")
@@ -210,18 +197,12 @@ func portTaken(t *testing.T, w *world) {
 
 // foreignData: the data directory contains files that zkctl did not create.
 func foreignData(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers[2]
 	execIn(t, h, `mkdir -p /var/lib/zkctl/zkdata /etc/zkctl && echo precious >/var/lib/zkctl/zkdata/thesis.txt && echo 'dataDir=/x' >/etc/zkctl/zoo.cfg`)
 	inv := w.inventory(t, inventorySpec{})
 	r := w.Exits(t, 1, "install", "-i", inv, "--yes")
 	says(t, r.All(), "h3", "/var/lib/zkctl/zkdata is not empty: thesis.txt", "/etc/zkctl/zoo.cfg exists, and zkctl did not write it", "nothing was changed")
 	wantIn(t, h, "precious\ndataDir=/x", `cat /var/lib/zkctl/zkdata/thesis.txt /etc/zkctl/zoo.cfg`)
-	w.bare(t)
-	// An ID that contradicts the inventory is never overwritten silently.
-	w.installed(t)
-	swapped := w.inventory(t, inventorySpec{edits: []string{"{name: h3,", "{id: 7, name: h3,"}})
-	says(t, w.Exits(t, 1, "install", "-i", swapped, "--yes").All(), "h3", "7")
 }
 
 // restarts returns the servers in the order of their starts since a time. None may have stopped or started while another was down.

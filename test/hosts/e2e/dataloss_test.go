@@ -13,28 +13,16 @@ import (
 // The scenes in this file repeat what operators do to an ensemble that holds
 // znodes, and then count the znodes.
 
-// growFromOne grows an ensemble from one server to three. The two new servers
-// are empty, and they are a majority.
-func growFromOne(t *testing.T, w *world) {
-	w.bare(t)
-	one, three := w.inventory(t, inventorySpec{hosts: w.Servers[:1]}), w.inventory(t, inventorySpec{})
-	w.OK(t, "install", "-i", one, "--yes")
-	k := w.keep(t, w.Servers[:1])
-	says(t, w.OK(t, "install", "-i", three, "--yes").Stdout, "h2 and h3", "start each server (it is empty: it copies the data from the ensemble before it votes)")
-	w.verify(t, k, three)
-	says(t, w.OK(t, "install", "-i", three, "--yes").Stdout, "nothing to do")
-}
-
 // emptiedBesideOneBehind: two servers have the last writes. The disk of one is
 // emptied while the other is down, and the third lacks the writes. The emptied
 // server and the third must not serve without the writes, whether zkctl or the
 // boot of the host starts them.
 func emptiedBesideOneBehind(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	h1, h2 := w.Servers[0], w.Servers[1]
-	w.OK(t, "stop", "-i", inv, "--only", "h3", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h3", "--yes")
 	k := w.keep(t, w.Servers[:2])
-	w.OK(t, "stop", "-i", inv, "--only", "h1", "--only", "h2", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h1", "--only", "h2", "--yes")
 	execIn(t, h2, "rm -rf /var/lib/zkctl/*/version-2")
 	w.Zkctl(t, "start", "-i", inv, "--only", "h3", "--timeout", "1s") // it runs, but cannot serve alone
 
@@ -58,9 +46,7 @@ func emptiedBesideOneBehind(t *testing.T, w *world) {
 
 // moveData changes the base directory in the inventory, which moves all data.
 func moveData(t *testing.T, w *world) {
-	w.installed(t)
 	k := w.keep(t, w.Servers)
-	undo(t, w.Servers, `for d in /proc/[0-9]*; do case $(readlink $d/exe) in /srv/zk/*) kill -9 ${d#/proc/} ;; esac; done; rm -rf /srv/zk; :`)
 	inv := w.inventory(t, inventorySpec{extra: "paths: {baseDir: /srv/zk}"})
 	began := time.Now()
 	r := w.OK(t, "install", "-i", inv, "--yes")
@@ -70,14 +56,12 @@ func moveData(t *testing.T, w *world) {
 	says(t, r.All(), "moving its snapshots from", "delete them when you no longer need them: rm -r")
 	w.verify(t, k, inv)
 	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
-	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }
 
 // keepIDs removes a server from the inventory while it keeps running, and
 // empties the disk of another one. The emptied server must not get the ID of
 // the removed one.
 func keepIDs(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers
 	write := func(without string) string {
 		text := "name: e2e\nssh: {user: root}\nconfig: {tickTime: 500, initLimit: 10, syncLimit: 10, admin.enableServer: false}\nhosts:\n"
@@ -92,7 +76,7 @@ func keepIDs(t *testing.T, w *world) {
 		return testutil.TempFile(t, "hosts.yaml", text)
 	}
 	all := write("")
-	w.OK(t, "install", "-i", all, "--yes")
+	w.SetUp().OK(t, "install", "-i", all, "--yes")
 	removed := "zk1"
 	if w.Healthy(t, all).Leader == removed {
 		removed = "zk2"
@@ -101,7 +85,7 @@ func keepIDs(t *testing.T, w *world) {
 	inv := write(removed)
 	w.OK(t, "install", "-i", inv, "--yes")
 
-	w.OK(t, "stop", "-i", inv, "--only", "zk4", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "zk4", "--yes")
 	execIn(t, h[2], "rm -rf /var/lib/zkctl/four/zkdata /var/lib/zkctl/four/zkdatalog")
 	w.OK(t, "install", "-i", inv, "--only", "zk4", "--yes")
 	wantIn(t, h[2], "4", "cat /var/lib/zkctl/four/zkdata/myid")
@@ -111,24 +95,21 @@ func keepIDs(t *testing.T, w *world) {
 // adopt finds the data of a stopped server that was set up by hand, and serves
 // this data with --take-over.
 func adopt(t *testing.T, w *world) {
-	w.bare(t)
 	h := w.Servers[0]
 	harness.CopyIn(t, h, w.Program, "/opt/zookeeper/bin/zkctl", "755")
-	defer execIn(t, h, "rm -rf /opt/zookeeper /data/zookeeper")
 	execIn(t, h, `mkdir -p /opt/zookeeper/conf /data/zookeeper
 printf 'tickTime=500\ndataDir=/data/zookeeper\nclientPort=2181\n' >/opt/zookeeper/conf/zoo.cfg && echo 7 >/data/zookeeper/myid
 /opt/zookeeper/bin/zkctl server start --config /opt/zookeeper/conf/zoo.cfg`)
-	k := w.keep(t, w.Servers[:1])
+	k := w.keep(t, w.Servers)
 	execIn(t, h, "/opt/zookeeper/bin/zkctl server stop --config /opt/zookeeper/conf/zoo.cfg")
 
-	inv := w.inventory(t, inventorySpec{hosts: w.Servers[:1]})
+	inv := w.inventory(t, inventorySpec{})
 	for _, args := range [][]string{{"plan", "-i", inv}, {"install", "-i", inv, "--yes"}, {"install", "-i", inv, "--yes", "--take-over"}} {
 		r := w.Exits(t, 1, args...)
 		says(t, r.All(), "/data/zookeeper holds ZooKeeper data of a stopped server", "id 7", "/opt/zookeeper/conf/zoo.cfg",
 			"id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}", "--take-over", "--ignore-data /data/zookeeper", "nothing was changed")
 	}
-	inv = w.inventory(t, inventorySpec{hosts: w.Servers[:1], edits: []string{"{name: h1,", "{id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}, name: h1,"}})
+	inv = w.inventory(t, inventorySpec{edits: []string{"{name: h1,", "{id: 7, paths: {dataDir: /data/zookeeper, dataLogDir: /data/zookeeper}, name: h1,"}})
 	w.OK(t, "install", "-i", inv, "--yes", "--take-over")
-	w.verify(t, k, inv, w.Servers[:1]...)
-	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
+	w.verify(t, k, inv)
 }

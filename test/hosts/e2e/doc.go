@@ -4,14 +4,15 @@
 // test/testbed, with systemd as process 1 or without. test/internal/fixture
 // checks the promises after each operation on them.
 //
-//	make e2e                                                              everything
-//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/e2e -run TestSystemd/reboot  one scene
+//	make e2e                                                                                   everything
+//	ZKCTL_TEST_TIER=all ZKCTL_TEST_FULL=1 go test -v ./test/hosts/e2e -run TestSystemd/reboot  one scene
 //
-// The hosts of a test boot once, and its scenes run on them one after
-// another. A scene first creates the state that it needs (installed, bare), so
-// each scene can also run alone. When a scene fails, the output of zkctl and
-// the hosts' logs are printed.
+// Each case has hosts of its own: bare ones, or a copy of an installed
+// ensemble. So it need not put anything back. When it fails, the output of
+// zkctl and the hosts' logs are printed. Without ZKCTL_TEST_FULL, the seed
+// chooses the init system of a scene that runs with both, and one case of each
+// group of expensive ones.
 //
 // To read the code, start with e2e_test.go (the scenes) and world_test.go.
-// sample_test.go lists the scenes that run for every commit.
+// sample_test.go lists those groups, and the cases that run for every commit.
 package e2e

@@ -4,11 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An example is a command of the manual, and the lines of output that the manual shows.
@@ -54,57 +56,59 @@ func wantOutput(t *testing.T, e example, printed string) {
 	}
 }
 
-// typeSection types the commands of a section with the addresses of the hosts, and removes the section from page. It returns the
-// output of the last one. The hosts also stand in for the demo, whose fixed ports may be in use.
-func (w *world) typeSection(t *testing.T, page map[string][]example, heading string) (printed string) {
+// take removes a section from a page, and returns its commands.
+func take(t *testing.T, page map[string][]example, heading string) []example {
 	t.Helper()
 	if len(page[heading]) == 0 {
 		t.Fatalf("no commands below %q", heading)
 	}
+	defer delete(page, heading)
+	return page[heading]
+}
+
+// typeSection types commands with the addresses of the hosts, and returns the output of the last one. The hosts also stand in for
+// the demo, whose fixed ports may be in use.
+func (w *world) typeSection(t *testing.T, section []example) (printed string) {
+	t.Helper()
 	changes := []string{"inventory/local.yaml", "hosts.yaml", "zkctl install", "zkctl install --yes", "zkctl uninstall", "zkctl uninstall --yes"}
 	for i, h := range w.Servers {
 		changes = append(changes, "10.0.0."+strconv.Itoa(i+1), h.Addr.String())
 	}
-	for _, e := range page[heading] {
+	for _, e := range section {
 		line := strings.NewReplacer(changes...).Replace(e.command)
 		printed = w.Expect(t, 0, strings.TrimPrefix(line, "bin/")).Stdout
 		wantOutput(t, e, printed)
 	}
-	delete(page, heading)
 	return printed
 }
 
-// newUser empties the hosts, and changes to an empty directory.
-func (w *world) newUser(t *testing.T) {
-	t.Helper()
-	w.bare(t)
-	w.Dir = t.TempDir()
-}
-
-// documented runs every command of zkctl in the README and on the install page, and the first ones of other pages.
-func documented(t *testing.T, w *world) {
+// TestDocumentation runs every command of zkctl in the README and on the install page, and the first ones of other pages.
+func TestDocumentation(t *testing.T) {
+	t.Parallel()
 	readme, install := examples(t, "README.md"), examples(t, "docs/install.md")
-	w.newUser(t)
-	w.typeSection(t, readme, "Install an ensemble")
-	w.typeSection(t, readme, "The demo")
-	if pids := strings.TrimSpace(w.pids(t)); pids != "" {
-		t.Errorf("after the last command, servers run: %s", pids)
+	ensemble, demo := take(t, readme, "Install an ensemble"), take(t, readme, "The demo")
+	hosts, uninstall := take(t, install, "Three empty hosts"), take(t, install, "Uninstall")
+	healthy := func(section []example) func(*testing.T, *world) {
+		return func(t *testing.T, w *world) { says(t, w.typeSection(t, section), "HEALTHY") }
 	}
-
-	w.newUser(t)
-	w.typeSection(t, install, "Three empty hosts")
-	w.typeSection(t, examples(t, "docs/connect.md"), "Connect applications")
-	documentedPlan(t, w)
-	w.typeSection(t, install, "Uninstall")
-
-	w.newUser(t)
-	says(t, w.typeSection(t, readme, "Secure it"), "HEALTHY")
-	w.newUser(t)
-	says(t, w.typeSection(t, install, "Start with TLS and logins"), "HEALTHY")
-	w.bare(t)
-
+	play(t, testbed.Plain,
+		scene{"install page", func(t *testing.T, w *world) {
+			w.typeSection(t, hosts)
+			w.typeSection(t, take(t, examples(t, "docs/connect.md"), "Connect applications"))
+			documentedPlan(t, w)
+			w.typeSection(t, uninstall)
+		}, 3},
+		scene{"README", func(t *testing.T, w *world) {
+			w.typeSection(t, slices.Concat(ensemble, demo))
+			if pids := strings.TrimSpace(w.pids(t)); pids != "" {
+				t.Errorf("after the last command, servers run: %s", pids)
+			}
+		}, 3},
+		scene{"secure in the README", healthy(take(t, readme, "Secure it")), 3},
+		scene{"secure on the install page", healthy(take(t, install, "Start with TLS and logins")), 3},
+	)
 	if len(readme)+len(install) > 0 {
-		t.Errorf("these commands were not run: %v %v", readme, install)
+		t.Errorf("these commands are not run: %v %v", readme, install)
 	}
 }
 
@@ -114,9 +118,8 @@ func documentedPlan(t *testing.T, w *world) {
 	inv := filepath.Join(w.Dir, "hosts.yaml")
 	text := testutil.ReadFile(t, inv)
 	must(t, os.WriteFile(inv, []byte(strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n  maxClientCnxns: 100\n", 1)), 0o600))
-	page := examples(t, "docs/change.md")
-	shown := page["Change a setting"]
-	printed := w.typeSection(t, page, "Change a setting")
+	shown := take(t, examples(t, "docs/change.md"), "Change a setting")
+	printed := w.typeSection(t, shown)
 	_, plan, found := strings.Cut(strings.Join(shown[0].output, "\n"), " checks passed\n")
 	if !found {
 		t.Fatalf("this is no plan: %q", shown[0].output)

@@ -23,7 +23,7 @@ type happened struct {
 // whatHappened kills the leader, and then restarts all servers: zkctl events must tell both, and why there were
 // elections.
 func whatHappened(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	began := time.Now().UTC().Format(time.RFC3339)
 	old := w.Leader(t, inv)
 	execIn(t, old, "kill -9 $1", serverPID(t, old))
@@ -55,4 +55,5 @@ func whatHappened(t *testing.T, w *world) {
 
 	// On the host itself, the server's own events need no argument.
 	says(t, execIn(t, old, ". /etc/profile.d/zkctl.sh; zkctl events && zkctl logs"), "the previous run was killed", "msg=started")
+	execIn(t, old, `for c in events logs "server status"; do env -i PATH="$PATH" "$1" $c || exit; done`, hostBinary) // as under sudo
 }

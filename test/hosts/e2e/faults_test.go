@@ -11,7 +11,7 @@ import (
 
 // killLeader kills the leader's process while a client writes.
 func killLeader(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	wr := w.StartWriter(t)
 	old := w.Leader(t, inv)
 	pid := serverPID(t, old)
@@ -48,24 +48,16 @@ func (w *world) isolate(t *testing.T, h *testbed.Host, out, in bool) {
 	}
 }
 
-// cutFollower cuts a follower off while a client writes, and then restores the
-// network.
-func cutFollower(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{fastFailover: true})
+// cutOff cuts a follower off while a client writes. Then it cuts the leader off: first in both directions, then only its outgoing
+// traffic, then only its incoming traffic.
+func cutOff(t *testing.T, w *world) {
+	inv := w.install(t, inventorySpec{fastFailover: true})
 	wr := w.StartWriter(t)
 	h := w.Others(w.Leader(t, inv))[0]
 	w.isolate(t, h, true, true)
 	w.AwaitStatus(t, inv, h.Name+" to stop serving", func(s fixture.Status) bool { return s.Verdict == "degraded" && !s.Serves(h.Name) })
 	wr.Progress(t)
 	must(t, w.Heal(t.Context()))
-	w.verify(t, wr, inv)
-}
-
-// cutLeader cuts the leader off: first in both directions, then only its
-// outgoing traffic, then only its incoming traffic.
-func cutLeader(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{fastFailover: true})
-	wr := w.StartWriter(t)
 	for _, c := range []struct{ out, in bool }{{true, true}, {true, false}, {false, true}} {
 		old := w.Leader(t, inv)
 		w.isolate(t, old, c.out, c.in)
@@ -83,7 +75,7 @@ func cutLeader(t *testing.T, w *world) {
 // powerCut cuts the power of the leader's host and boots it, then does the same
 // with all hosts.
 func powerCut(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{fastFailover: true})
+	inv := w.install(t, inventorySpec{fastFailover: true})
 	wr := w.StartWriter(t)
 	h := w.Leader(t, inv)
 	must(t, h.Kill(t.Context()))
@@ -105,7 +97,7 @@ func powerCut(t *testing.T, w *world) {
 
 // rebootLeader reboots the leader's host cleanly.
 func rebootLeader(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	wr := w.StartWriter(t)
 	old := w.Leader(t, inv)
 	must(t, old.Reboot(t.Context()))
@@ -123,7 +115,7 @@ func rebootLeader(t *testing.T, w *world) {
 
 // hungServer suspends a server's process, and systemd's watchdog replaces it.
 func hungServer(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	h := w.Others(w.Leader(t, inv))[0]
 	t.Logf("WatchdogSec and TimeoutStopSec are %s", execIn(t, h, `systemctl show -p WatchdogUSec -p TimeoutStopUSec --value zkctl-$1 | tr '\n' ' '`, h.Name))
 	// Repeat it with shorter timeouts.
@@ -136,6 +128,4 @@ printf '[Service]\nWatchdogSec=2s\nTimeoutStopSec=2s\nRestartSec=1s\n' >quick.co
 	w.comesBack(t, h, pid)
 	t.Logf("the watchdog had a hung server back after %v", time.Since(began).Round(time.Millisecond))
 	w.Healthy(t, inv)
-	execIn(t, h, `rm /etc/systemd/system/zkctl-$1.service.d/quick.conf && systemctl daemon-reload`, h.Name)
-	w.OK(t, "install", "-i", inv, "--yes")
 }

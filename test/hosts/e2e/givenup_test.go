@@ -25,6 +25,7 @@ func (d *desk) writesReachRecovered(old *desk) {
 }
 
 func TestGivenUpServersStop(t *testing.T) {
+	t.Parallel()
 	for name, keys := range map[string]string{
 		"plain":          "",
 		"TLS and logins": "tls: {managed: true}\n" + strings.Replace(deskLogins, "{superUser", "{servers: {password: {file: admin}}, superUser", 1),

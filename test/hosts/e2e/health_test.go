@@ -14,14 +14,9 @@ import (
 // TestHealth has the cases in which an ensemble serves, and must not be taken for sound. test/hosts/faults has many more.
 func TestHealth(t *testing.T) {
 	t.Parallel()
-	play(t, testbed.Systemd, []scene{
-		{name: "closed quorum ports", run: closedQuorumPorts},
-		{name: "started as root", run: startedAsRoot},
-		{name: "overdue purge", run: overduePurge},
-		{name: "no sudo", run: unexaminedHost},
-		{name: "removed host", run: removedHostBoots},
-		{name: "own operations", run: ownOperations},
-	})
+	play(t, testbed.Systemd, scene{"own operations", ownOperations, installed}, scene{"overdue purge", overduePurge, installed})
+	play(t, testbed.Plain,
+		scene{"closed quorum ports", closedQuorumPorts, 3}, scene{"no sudo", unexaminedHost, installed}, scene{"removed host", removedHostBoots, 3})
 }
 
 // finds waits until the first finding of doctor has a code, and returns its output as text.
@@ -49,13 +44,12 @@ func (w *world) survives(t *testing.T, inv string, failures int) {
 }
 
 func closedQuorumPorts(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{fastFailover: true})
+	inv := w.install(t, inventorySpec{fastFailover: true})
 	w.survives(t, inv, 1)
 	leader, pids := w.Leader(t, inv), w.pids(t)
 	followers := w.Others(leader)
 	const rule = "ipproto tcp sport 2888 blackhole"
 	harness.ExecAll(t, followers, "ip rule add "+rule)
-	undo(t, followers, "ip rule del "+rule+" || :")
 	says(t, w.finds(t, inv, "quorum-port-closed"), "(error)", "port 2888 of "+followers[0].Name)
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes").All(), "restart "+leader.Name+": refused", "port 2888")
 	says(t, w.Exits(t, 1, "leader", "move", followers[0].Name, "-i", inv, "--yes").All(), "could not serve afterwards")
@@ -65,20 +59,9 @@ func closedQuorumPorts(t *testing.T, w *world) {
 	w.survives(t, inv, 1)
 }
 
-func startedAsRoot(t *testing.T, w *world) {
-	inv := w.installed(t)
-	h := w.Others(w.Leader(t, inv))[0]
-	execIn(t, h, `systemctl stop "$1"; "$2" server start --config /etc/zkctl/zoo.cfg`, "zkctl-"+h.Name, hostBinary)
-	w.OK(t, "znode", "create", "--servers", h.Addr.String(), "/by-root")
-	execIn(t, h, `"$2" server stop --config /etc/zkctl/zoo.cfg; systemctl start --no-block "$1"`, "zkctl-"+h.Name, hostBinary)
-	says(t, w.finds(t, inv, "cannot-start"), "belongs to root", "zkctl install")
-	w.installed(t)
-	w.OK(t, "doctor", "-i", inv)
-}
-
 // The timer is there, and the purge has not run since it was installed three days ago.
 func overduePurge(t *testing.T, w *world) {
-	inv, h := w.installed(t), w.Servers[0]
+	inv, h := w.inv, w.Servers[0]
 	execIn(t, h, `touch -d '3 days ago' /etc/systemd/system/"$1"-purge.timer
 printf '{"time":"%s","kind":"purge","text":"removed 2 old files"}\n' "$(date -u -d '3 days ago' +%FT%TZ)" >"$2/zkctl.events"`, "zkctl-"+h.Name, dataDir)
 	says(t, w.finds(t, inv, "purge-not-running"), "overdue", "It last ran on ", "3d00h ago")
@@ -87,42 +70,37 @@ printf '{"time":"%s","kind":"purge","text":"removed 2 old files"}\n' "$(date -u 
 }
 
 func unexaminedHost(t *testing.T, w *world) {
-	w.installed(t)
 	inv, h := w.inventory(t, inventorySpec{ssh: "user: ops"}), w.Servers[1]
 	execIn(t, h, "echo 'ops ALL=(ALL) PASSWD: ALL' >/etc/sudoers.d/zz")
-	defer execIn(t, h, "rm /etc/sudoers.d/zz")
 	says(t, w.finds(t, inv, "host-not-examined"), h.Name+": host-not-examined", "sudo")
 }
 
 // Only an ensemble without a generated password lets a removed server in again.
 func removedHostBoots(t *testing.T, w *world) {
-	w.bare(t)
-	inv := w.installedWith(t, inventorySpec{extra: "auth: {servers: {open: true}}"})
+	inv := w.install(t, inventorySpec{extra: "auth: {servers: {open: true}}"})
 	h := w.Others(w.Leader(t, inv))[0]
 	must(t, h.Kill(t.Context()))
 	w.OK(t, "remove", h.Name, "-i", inv, "--yes")
 	must(t, h.Boot(t.Context()))
-	defer w.bare(t)
 	says(t, w.finds(t, inv, "server-unlisted"), " at "+h.Addr.String()+" is no member")
 }
 
 // A sound ensemble has no finding after any of zkctl's own operations, however many follow each other.
 func ownOperations(t *testing.T, w *world) {
-	inv, dir := w.installed(t), t.TempDir()
+	inv, dir := w.inv, t.TempDir()
 	next := anotherBuild(t)
 	operations := []string{"leader move --yes", "stop --yes;start", "upgrade --yes --binary " + next, "rollback --yes", "install --yes", "purge", "backup --to " + dir,
 		"tls enable --yes", "tls rotate --yes", "tls disable --yes", "rename h1 first --yes", "restart --at-once --yes"}
 	for range 10 {
 		operations = append(operations, "restart --yes")
 	}
-	for _, operation := range operations {
+	for i, operation := range operations {
 		for command := range strings.SplitSeq(operation, ";") {
-			w.OK(t, append(strings.Fields(command), "-i", inv)...)
+			w.sometimes(fmt.Sprint(i)).OK(t, append(strings.Fields(command), "-i", inv)...)
 		}
 		if r := w.Zkctl(t, "doctor", "-i", inv); r.Code != 0 {
 			t.Errorf("after %s:\n%s", operation, r.All())
 		}
 	}
 	saysNot(t, w.OK(t, "events", "-i", inv).Stdout, "crashed")
-	w.bare(t)
 }

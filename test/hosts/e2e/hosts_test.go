@@ -10,7 +10,7 @@ import (
 // changeHosts removes the leader while a client writes, and adds it again with
 // install. Then it renames a host, and changes the name back in the inventory.
 func changeHosts(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	before := testutil.ReadFile(t, inv)
 	restore := func() { must(t, os.WriteFile(inv, before, 0o600)) }
 	leader := w.Leader(t, inv)

@@ -15,12 +15,8 @@ import (
 // TestIdentity uses outdated and mistaken inventories, and hosts without their disks.
 func TestIdentity(t *testing.T) {
 	t.Parallel()
-	playBare(t, testbed.Systemd, 4, []scene{
-		{name: "outdated inventory", run: outdatedInventory},
-		{name: "second ensemble", run: secondEnsemble},
-		{name: "wrong address", run: wrongAddress},
-		{name: "disks not mounted", run: disksNotMounted},
-	})
+	play(t, testbed.Systemd, scene{"second ensemble", secondEnsemble, installed}, scene{"disks not mounted", disksNotMounted, 3})
+	play(t, testbed.Plain, scene{"outdated inventory", outdatedInventory, 4}, scene{"wrong address", wrongAddress, 4})
 }
 
 // refused runs commands that must fail with a text, and that must not restart a server.
@@ -38,10 +34,10 @@ func outdatedInventory(t *testing.T, w *world) {
 	h := w.Servers
 	text := inventorySpec{config: []string{"DigestAuthenticationProvider.superDigest: " + secret}}.text(h[:3])
 	inv, old := w.Write(t, "hosts.yaml", text), w.Write(t, "old.yaml", text)
-	w.OK(t, "install", "-i", inv, "--yes")
+	w.SetUp().OK(t, "install", "-i", inv, "--yes")
 	wr := w.StartWriter(t, h[:2]...)
 	w.OK(t, "replace", h[2].Name, "--address", h[3].Addr.String(), "-i", inv, "--yes")
-	w.OK(t, "leader", "move", h[2].Name, "-i", inv, "--yes")
+	w.SetUp().OK(t, "leader", "move", h[2].Name, "-i", inv, "--yes")
 
 	plan := w.Exits(t, 1, "plan", "-i", old).Stdout
 	if !strings.HasPrefix(plan, "outdated inventory: it would undo revision 2, which root@") {
@@ -64,15 +60,14 @@ func outdatedInventory(t *testing.T, w *world) {
 	says(t, withSecret.OK(t, "plan", "-i", w.Write(t, "pulled.yaml", pulled)).Stdout, "nothing to do")
 
 	plain := testutil.ReadFile(t, inv)
-	w.OK(t, "tls", "enable", "-i", inv, "--yes")
+	w.SetUp().OK(t, "tls", "enable", "-i", inv, "--yes")
 	old = w.Write(t, "old.yaml", string(plain))
 	says(t, w.Exits(t, 1, "plan", "-i", old).Stdout, "revision 3", "TLS would be switched off")
 	says(t, w.OK(t, "plan", "-i", old, "--revert").Stdout, "revision 3", "restart")
 }
 
 func secondEnsemble(t *testing.T, w *world) {
-	hosts := w.Servers[:3]
-	first := w.installedWith(t, inventorySpec{hosts: hosts})
+	hosts, first := w.Servers, w.inv
 	text := inventorySpec{extra: "ports: {client: 2182, quorum: 2889, election: 3889}\npaths: {baseDir: /var/lib/zkctl/second}"}.text(hosts)
 	second := w.Write(t, "second.yaml", strings.Replace(text, "name: e2e", "name: second", 1))
 	wr, pids := w.StartWriter(t, hosts...), w.pids(t)
@@ -84,10 +79,10 @@ func secondEnsemble(t *testing.T, w *world) {
 	}
 	says(t, w.Exits(t, 1, "inventory", "pull", "root@"+hosts[0].Addr.String()).Stderr, "several ensembles")
 	says(t, w.OK(t, "inventory", "pull", "root@"+hosts[0].Addr.String(), "--ensemble", "second").Stdout, "client: 2182")
-	w.OK(t, "stop", "-i", second, "--yes", "--only", hosts[0].Name)
+	w.SetUp().OK(t, "stop", "-i", second, "--yes", "--only", hosts[0].Name)
 	says(t, w.Exits(t, 3, "doctor", "-i", second).Stdout, "zkctl-second-"+hosts[0].Name)
 	says(t, w.Exits(t, 1, "restart", "-i", first, "--yes", "--reboot", "--only", hosts[1].Name, "--timeout", "3s").All(), "ensemble second needs this host")
-	w.OK(t, "start", "-i", second)
+	w.SetUp().OK(t, "start", "-i", second)
 	w.wantPIDs(t, pids)
 	w.verify(t, wr, first, hosts...)
 
@@ -96,7 +91,7 @@ func secondEnsemble(t *testing.T, w *world) {
 	says(t, execIn(t, hosts[0], "cat /etc/profile.d/zkctl.sh"), "/var/lib/zkctl/second/conf")
 	says(t, w.OK(t, "plan", "-i", second).Stdout, "nothing to do")
 	w.OK(t, "uninstall", "-i", second, "--yes", "--delete-data")
-	w.OK(t, "uninstall", "-i", first, "--yes", "--delete-data")
+	w.SetUp().OK(t, "uninstall", "-i", first, "--yes", "--delete-data")
 	wantIn(t, hosts[0], "", "ls -d /var/lib/zkctl-host /etc/profile.d/zkctl.sh /etc/systemd/system/zkctl-* 2>/dev/null; :")
 }
 
@@ -106,8 +101,8 @@ func wrongAddress(t *testing.T, w *world) {
 		return w.Write(t, name, fmt.Sprintf("ssh: {user: root}\nconfig: {tickTime: 500}\nhosts: [{name: zk1, address: %s}, {name: zk2, address: %s}]\n", a.Addr, b.Addr))
 	}
 	production, staging, mistaken := inventory("production.yaml", h[0], h[1]), inventory("staging.yaml", h[2], h[3]), inventory("mistaken.yaml", h[2], h[1])
-	w.OK(t, "install", "-i", production, "--yes")
-	w.OK(t, "install", "-i", staging, "--yes")
+	w.SetUp().OK(t, "install", "-i", production, "--yes")
+	w.SetUp().OK(t, "install", "-i", staging, "--yes")
 	w.OK(t, "backup", "-i", production, "--to", w.Dir)
 	backups := testutil.Glob(t, filepath.Join(w.Dir, "*.tar.gz"), 0)
 	w.OK(t, "backup", "-i", staging, "--to", w.Dir, "--keep", "1")
@@ -119,12 +114,12 @@ func wrongAddress(t *testing.T, w *world) {
 }
 
 func disksNotMounted(t *testing.T, w *world) {
-	hosts := w.Servers[:3]
+	hosts := w.Servers
 	const mount = "mkdir -p /var/lib/zkctl/disk /data && mount --bind /var/lib/zkctl/disk /data"
 	harness.ExecAll(t, hosts, mount)
-	inv := w.installedWith(t, inventorySpec{hosts: hosts, extra: "paths: {baseDir: /data/zk, binary: " + hostBinary + "}"})
+	inv := w.install(t, inventorySpec{extra: "paths: {baseDir: /data/zk, binary: " + hostBinary + "}"})
 	kept := w.keep(t, hosts)
-	w.OK(t, "stop", "-i", inv, "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--yes")
 	harness.ExecAll(t, hosts, "umount /data")
 	w.refused(t, inv, "/data, which is not mounted", "install -y", "plan", "uninstall -y --delete-data")
 	found := w.Exits(t, 4, "doctor", "-i", inv).Stdout

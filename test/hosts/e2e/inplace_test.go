@@ -11,18 +11,21 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
+// patient returns settings that give a busy machine the seconds that it may take to start a program.
+func patient(more ...string) inventorySpec {
+	return inventorySpec{config: append(more, "minSessionTimeout: 30000", "maxSessionTimeout: 30000")}
+}
+
 // keepConnections restarts servers in place, and makes them fail there.
 func keepConnections(t *testing.T, w *world) {
-	patient := []string{"minSessionTimeout: 30000", "maxSessionTimeout: 30000"} // a busy machine may take seconds to start a program
-	inv := w.installedWith(t, inventorySpec{config: patient})
+	inv := w.install(t, patient())
 	processes := func() []string { return lists.Map(w.Servers, func(h *testbed.Host) string { return serverPID(t, h) }) }
 	pids := processes()
 	const stay = "clients will stay connected" // the fixture holds zkctl to that
 	r := w.OK(t, "restart", "-i", inv, "--yes")
 	says(t, r.Stdout, stay)
 	saysNot(t, r.All(), "have to reconnect")
-	patient = append(patient, "snapCount: 5000")
-	inv = w.inventory(t, inventorySpec{config: patient})
+	inv = w.inventory(t, patient("snapCount: 5000"))
 	r = w.OK(t, "install", "-i", inv, "--yes")
 	says(t, r.Stdout, stay)
 	saysNot(t, r.All(), "have to reconnect")
@@ -39,25 +42,21 @@ func keepConnections(t *testing.T, w *world) {
 	if wr.Close(); wr.Report().Dropped == 0 || slices.Equal(processes(), pids) {
 		t.Error("--close-connections has kept the process or its connections")
 	}
-	if w.flavour == testbed.Systemd {
-		appliesDropIn(t, w, inv, h)
-	}
 
 	// The server refuses this in place, and then fails with it.
-	taken := append(patient, "metricsProvider.className: org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider", "metricsProvider.httpHost: 192.0.2.1")
-	says(t, w.Exits(t, 1, "install", "-i", w.inventory(t, inventorySpec{config: taken}), "--yes").All(), "its clients must reconnect", "its former files were put back")
+	taken := patient("snapCount: 5000", "metricsProvider.className: org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider", "metricsProvider.httpHost: 192.0.2.1")
+	says(t, w.Exits(t, 1, "install", "-i", w.inventory(t, taken), "--yes").All(), "its clients must reconnect", "its former files were put back")
 	w.Healthy(t, inv)
-	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{}), "--yes", "--revert")
 }
 
-// appliesDropIn checks that a restart gives a server a drop-in, a credential and a group, and that the next one is in place again.
+// appliesDropIns checks that a restart gives a server a drop-in, a credential and a group, and that the next one is in place again.
 // Then the server dies after the switch.
-func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
+func appliesDropIns(t *testing.T, w *world) {
+	inv, h := w.install(t, patient()), w.Servers[0]
 	unit := "zkctl-" + h.Name + ".service"
 	dir := "/etc/systemd/system/" + unit + ".d"
 	execIn(t, h, fmt.Sprintf(`mkdir -p %s && printf '[Service]\nEnvironment=MARK=1\n' >%[1]s/mark.conf && systemctl daemon-reload`, dir))
-	defer execIn(t, h, "rm "+dir+"/mark.conf && systemctl daemon-reload && systemctl restart "+unit)
-	restart := []string{"restart", "-i", inv, "--yes", "--only", h.Name}
+	restart := []string{"restart", "-i", inv, "--yes"}
 	says(t, w.OK(t, restart...).Stdout, "the unit has changed")
 	pid := serverPID(t, h)
 	saysNot(t, w.OK(t, restart...).All(), "reconnect,", "must reconnect")
@@ -74,7 +73,6 @@ func appliesDropIn(t *testing.T, w *world, inv string, h *testbed.Host) {
 		w.OK(t, restart...)
 		says(t, execIn(t, h, "cd /proc/"+serverPID(t, h)+" && "+c.look), c.want)
 	}
-	defer execIn(t, h, "groupdel certs")
 
 	execIn(t, h, fmt.Sprintf(`echo Environment=%s=load >>%s/mark.conf && systemctl daemon-reload && systemctl restart %s`, tuning.KillVariable, dir, unit))
 	w.Healthy(t, inv)

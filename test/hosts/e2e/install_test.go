@@ -19,7 +19,6 @@ import (
 // installFromNothing tests the main use of zkctl: it turns bare hosts into an
 // ensemble.
 func installFromNothing(t *testing.T, w *world) {
-	w.bare(t)
 	inv := w.inventory(t, inventorySpec{})
 	r := w.OK(t, "install", "-i", inv, "--yes")
 	says(t, r.Stdout, "h1", "h2", "h3", "leader", "follower", "serving", "create /etc/zkctl/zoo.cfg")
@@ -35,15 +34,15 @@ func installFromNothing(t *testing.T, w *world) {
 		wantIn(t, h, fmt.Sprint(i+1), "cat "+dataDir+"/myid")
 		accountAndLimit(t, h)
 		w.keptAtBoot(t, h)
+		hasOneLog(t, h)
 	}
 	w.runLog(t, "install")
-	w.figures(t, inv)
+	w.loginProfile(t)
 }
 
 // installWithBinary installs on hosts that already have this build of zkctl.
 // The binary is not sent again.
 func installWithBinary(t *testing.T, w *world) {
-	w.bare(t)
 	for _, h := range w.Servers {
 		harness.CopyIn(t, h, w.Program, hostBinary, "755")
 	}
@@ -92,17 +91,6 @@ func (w *world) runLog(t *testing.T, verb string) string {
 	return string(text)
 }
 
-// figures logs memory use, election messages and the time of a second install.
-func (w *world) figures(t *testing.T, inv string) {
-	t.Helper()
-	for _, h := range w.Servers {
-		t.Logf("%s: idle server: %s", h.Name, execIn(t, h, `grep VmRSS /proc/$(cat $1)/status`, pidFile))
-		t.Logf("%s: %s", h.Name, execIn(t, h, `grep -hioE '(leading|following|election|took).*' /var/log/zkctl/zookeeper.log | tail -n 3`))
-	}
-	r := w.OK(t, "install", "-i", inv)
-	t.Logf("installing again with nothing to do took %v", r.Took.Round(time.Millisecond))
-}
-
 // untouched returns a function that checks that nothing has changed on the hosts since now. It looks at the processes, and at
 // every file that zkctl might touch, with its times. /etc/zkctl has no times, because each run puts its lock there.
 func (w *world) untouched(t *testing.T) (check func(what string)) {
@@ -124,9 +112,7 @@ func (w *world) untouched(t *testing.T) (check func(what string)) {
 
 // installAgain checks that a second install does not touch anything.
 func installAgain(t *testing.T, w *world) {
-	inv := w.installed(t)
-	// The expiry of earlier scenes' sessions is written to the log.
-	awaitIn(t, w.Servers[0], `[ "$(`+hostBinary+` 4lw mntr | grep zk_global_sessions | sort -u)" = 'zk_global_sessions`+"\t0' ]")
+	inv := w.inv
 	untouched := w.untouched(t)
 	for _, args := range [][]string{
 		{"install", "-i", inv, "--yes"}, {"install", "-i", inv}, {"plan", "-i", inv}, {"install", "-i", inv, "--dry-run"},
@@ -153,14 +139,15 @@ func installAgain(t *testing.T, w *world) {
 	r = w.Exits(t, 1, "install", "-i", changed) // there is no terminal for the question
 	says(t, r.Stderr, "nothing was changed", "--yes")
 	untouched("install without --yes")
+	swapped := w.inventory(t, inventorySpec{edits: []string{"{name: h3,", "{id: 7, name: h3,"}}) // an ID is never overwritten silently
+	says(t, w.Exits(t, 1, "install", "-i", swapped, "--yes").All(), "h3", "7")
 }
 
 // uninstall first removes everything except the data, then the data.
 func uninstall(t *testing.T, w *world) {
-	w.bare(t)
 	const list = `find /etc /usr/local /var/lib /var/log /opt /root /run -xdev \( -path /run/systemd -o -path /run/user -o -path /var/lib/systemd/coredump \) -prune -o -print | sort`
 	before := w.onEach(t, list)
-	inv := w.installed(t)
+	inv := w.install(t, inventorySpec{})
 	k := w.keep(t, w.Servers)
 	w.verify(t, k, inv)
 	ids := w.onEach(t, "cat "+dataDir+"/myid")

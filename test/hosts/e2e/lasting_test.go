@@ -20,9 +20,8 @@ systemctl restart systemd-logind`)
 			run(t, w)
 		}
 	}
-	playBare(t, testbed.Systemd, 1, []scene{
-		{"with sudo and data in memory", killing(lastsWithSudo)}, {"without root", killing(lastsWithoutRoot)}, {"Apache", killing(apacheLasts)},
-	})
+	play(t, testbed.Systemd, scene{"with sudo and data in memory", killing(lastsWithSudo), 1},
+		scene{"without root", killing(lastsWithoutRoot), 1}, scene{"Apache", killing(apacheLasts), 1})
 }
 
 // outlasts waits until logind has ended all sessions of ops with their processes. The server must still serve.

@@ -11,7 +11,7 @@ import (
 // best follower, and by a restart of the leader. Each time there is one new
 // epoch, so nothing was elected in between, and no acknowledged write is lost.
 func moveLeader(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	from, epoch := w.ledBy(t, inv)
 	leader, to := from, w.Others(from)[0]
 	says(t, w.OK(t, "leader", "move", to.Name, "-i", inv, "--dry-run").Stdout, "hand over the lead to "+to.Name)

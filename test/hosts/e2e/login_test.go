@@ -38,8 +38,8 @@ func (w *world) serverOwners(t *testing.T, login string) {
 
 // sudoLogin installs as a user whose sudo does not ask for a password.
 func sudoLogin(t *testing.T, w *world) {
-	w.bare(t)
-	inv := w.installedWith(t, inventorySpec{ssh: "user: " + testbed.SudoUser})
+	inv := w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoUser})
+	w.OK(t, "install", "-i", inv, "--yes")
 	w.serverOwners(t, testbed.SudoUser)
 	says(t, w.OK(t, "install", "-i", inv).Stdout, "nothing to do")
 	w.OK(t, "purge", "-i", inv, "--dry-run")
@@ -52,21 +52,9 @@ func sudoLogin(t *testing.T, w *world) {
 	w.Healthy(t, inv)
 }
 
-// logins installs with each supported way to log in, with or without a
-// terminal.
-func logins(t *testing.T, w *world) {
-	t.Run("sudo", func(t *testing.T) { sudoLogin(t, w) })
-	t.Run("sudo password", func(t *testing.T) { sudoPassword(t, w) })
-	t.Run("password", func(t *testing.T) { passwordLogin(t, w) })
-	t.Run("nobody to ask", func(t *testing.T) { nobodyToAsk(t, w) })
-	t.Run("agent", func(t *testing.T) { agentLogin(t, w) })
-	t.Run("passphrase", func(t *testing.T) { passphraseLogin(t, w) })
-}
-
 // sudoPassword logs in with a key, and sudo needs a password. After a wrong
 // password, zkctl asks once more.
 func sudoPassword(t *testing.T, w *world) {
-	w.bare(t)
 	inv := w.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
 	s := w.terminal(t, "install", "-i", inv, "--same-password")
 	s.expect(t, testbed.SudoPasswordUser)
@@ -87,7 +75,6 @@ func sudoPassword(t *testing.T, w *world) {
 // passwordLogin has no key. zkctl asks for the password once and also uses it
 // for sudo.
 func passwordLogin(t *testing.T, w *world) {
-	w.bare(t)
 	s := w.userWithoutKey(t)
 	inv := s.inventory(t, inventorySpec{ssh: "user: " + testbed.SudoPasswordUser})
 	term := s.terminal(t, "install", "-i", inv, "--yes", "--same-password")
@@ -144,7 +131,6 @@ func passphraseLogin(t *testing.T, w *world) {
 
 // throughBastion can reach h2 and h3 only through h1.
 func throughBastion(t *testing.T, w *world) {
-	w.bare(t)
 	for _, h := range w.Servers[1:] {
 		must(t, w.Cut(t.Context(), testbed.ControllerName, h.Name))
 	}

@@ -14,7 +14,6 @@ import (
 func (w *world) wrap(t *testing.T, program, script string) string {
 	t.Helper()
 	file := "/usr/local/sbin/" + program
-	undo(t, w.Servers[:1], "rm -f "+file)
 	execIn(t, w.Servers[0], `printf '#!/bin/sh\n%s\n' "$2" >$1; chmod +x $1`, file, script)
 	return file
 }
@@ -30,7 +29,7 @@ func (w *world) disturbStart(t *testing.T, script string) {
 
 // The connection ends after the command has started, and before zkctl has the answer.
 func unconfirmedStart(t *testing.T, w *world) {
-	w.disturbStart(t, `pkill -STOP -f '^sshd: roo[t]'; /usr/bin/setsid -w "$@"; exec pkill -KILL -f '^sshd: roo[t]'`)
+	w.disturbStart(t, `pkill -STOP -f '^sshd.*: roo[t]'; /usr/bin/setsid -w "$@"; exec pkill -KILL -f '^sshd.*: roo[t]'`)
 }
 
 // A shutdown can end the shell that starts the command before it ends the connection.
@@ -40,15 +39,12 @@ func signalDuringStart(t *testing.T, w *world) {
 
 // The host answers once on a new connection, and then goes down.
 func rebootDuringReconnection(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("its init has no runlevel")
-	}
 	inv := w.leading(t)
 	w.wrap(t, "systemctl", `[ "$1" = is-system-running ] && [ -e /run/reads ] && echo >>/run/reads || exec /bin/systemctl "$@"
 case $(wc -l </run/reads) in
-1) until [ -s /root/patches ]; do sleep 0.2; done; pkill -KILL -f '^sshd: roo[t]';;
+1) until [ -s /root/patches ]; do sleep 0.2; done; pkill -KILL -f '^sshd.*: roo[t]';;
 2) echo stopping;;
-*) rm "$0"; /bin/systemctl stop ssh; /bin/systemctl --no-block reboot; pkill -KILL -f '^sshd: roo[t]';;
+*) rm "$0"; /bin/systemctl stop ssh; /bin/systemctl --no-block reboot; pkill -KILL -f '^sshd.*: roo[t]';;
 esac`)
 	w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", "touch /run/reads; "+patch)
 	w.wantTally(t, "1/1 0/0 0/0")
@@ -57,16 +53,12 @@ esac`)
 // inhibit makes a program on h1 block or delay the shutdown. It runs in the unit "busy".
 func (w *world) inhibit(t *testing.T, mode string) {
 	t.Helper()
-	undo(t, w.Servers[:1], "systemctl stop busy; :")
 	execIn(t, w.Servers[0], `systemd-run -q -u busy systemd-inhibit --what=shutdown --mode=$1 --why=packages sleep 1000
 until systemd-inhibit --list | grep -q packages; do sleep 0.2; done`, mode)
 }
 
 // A program such as unattended-upgrades delays the reboot that the command has requested.
 func delayedReboot(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("it needs systemd-logind")
-	}
 	inv, h := w.leading(t), w.Servers[0]
 	execIn(t, h, `mkdir -p $1; printf '[Login]\nInhibitDelayMaxSec=600\n' >$1/delay.conf; systemctl restart systemd-logind`, "/run/systemd/logind.conf.d")
 	w.inhibit(t, "delay")
@@ -85,11 +77,10 @@ func (w *world) loseRebootRequest(t *testing.T, again string) (_ *fixture.Cmd, c
 	if w.flavour == testbed.Systemd {
 		program = "systemctl"
 	}
-	undo(t, w.Servers[:1], "rm -f /run/requested")
 	w.wrap(t, program, `case "$0 $*" in *reboot*) ;; *) exec /bin/systemctl "$@";; esac
 if [ -e /run/requested ]; then `+again+`; fi
 touch /run/requested; until rm /run/go-on 2>/dev/null; do sleep 0.2; done
-exec pkill -KILL -f '^sshd: roo[t]'`)
+exec pkill -KILL -f '^sshd.*: roo[t]'`)
 	cmd := w.Command(t, fixture.Line("restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")).Start(t)
 	cmd.Until(t, "the request", func() bool { return strings.Contains(execIn(t, h, "ls /run"), "requested") })
 	return cmd, func() { execIn(t, h, "touch /run/go-on") }
@@ -106,11 +97,8 @@ func lostRebootRequest(t *testing.T, w *world) {
 
 // The request seems lost, and the host answers once more. Then it reboots in silence, and is back before zkctl notices.
 func lateReboot(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("its init has no runlevel")
-	}
 	inv, h := w.leading(t), w.Servers[0]
-	w.wrap(t, "systemctl", `case "$*" in *reboot*) touch /run/reads; exec pkill -KILL -f '^sshd: roo[t]';; esac
+	w.wrap(t, "systemctl", `case "$*" in *reboot*) touch /run/reads; exec pkill -KILL -f '^sshd.*: roo[t]';; esac
 [ "$1" = is-system-running ] && [ -e /run/reads ] && echo >>/run/reads && [ $(wc -l </run/reads) = 2 ] || exec /bin/systemctl "$@"
 rm "$0"; touch /run/second-read; exec sleep 1000`)
 	cmd := w.Command(t, fixture.Line("restart", "-i", inv, "--yes", "--only", "h1", "--reboot", "--reboot-timeout", "2m")).Start(t)
@@ -137,13 +125,9 @@ func lostRebootDuringOutage(t *testing.T, w *world) {
 	says(t, ends(t, cmd, 1), "started there again")
 	must(t, w.Servers[1].Boot(t.Context()))
 	w.wantTally(t, "0/0 1/0 0/0")
-	w.bare(t) // h2 still has the lock
 }
 
 func lostAndInhibitedReboot(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("it needs systemd-logind")
-	}
 	cmd, cut := w.loseRebootRequest(t, realReboot)
 	w.inhibit(t, "block")
 	cut()

@@ -16,7 +16,6 @@ import (
 	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
-	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -25,49 +24,56 @@ const patch = `! pgrep -f 'zkctl serve[r]' >/dev/null && echo >>/root/patches &&
 
 func TestMaintenance(t *testing.T) {
 	t.Parallel()
-	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
-		t.Run(string(flavour), func(t *testing.T) {
-			t.Parallel()
-			play(t, flavour, []scene{
-				{name: "patch and reboot", run: patchAndReboot},
-				{name: "failed command", run: failedCommand},
-				{name: "interrupted", run: interruptedMaintenance},
-				{name: "command left running", run: commandLeftRunning},
-				{name: "command that reboots", run: commandReboots},
-				{name: "command that cuts the connection", run: commandCutsConnection},
-				{name: "unconfirmed start", run: unconfirmedStart},
-				{name: "signal during the start", run: signalDuringStart},
-				{name: "reboot during the reconnection", run: rebootDuringReconnection},
-				{name: "delayed reboot", run: delayedReboot},
-				{name: "lost reboot request and an inhibitor", run: lostAndInhibitedReboot},
-				{name: "lost reboot request", run: lostRebootRequest},
-				{name: "late reboot", run: lateReboot},
-				{name: "lost reboot request and a refusal", run: lostAndRefusedReboot},
-				{name: "lost reboot request and an outage", run: lostRebootDuringOutage},
-				{name: "firewall after the reboot", run: firewallAfterReboot},
-				{name: "missing disk", run: diskAfterReboot},
-				{name: "host does not return", run: hostDoesNotReturn},
-				{name: "voter dies during the command", run: voterDiesDuringCommand},
-				{name: "voter dies before the stop", run: voterDiesAfter(`in this order`)},
-				{name: "voter dies after the stop", run: voterDiesAfter(`h1: stop server`)},
-				{name: "voter dies during the reboot", run: voterDiesAfter(`h1: run the command\n`)},
-				{name: "voter dies during the start", run: voterDiesAfter(`h1: reboot\n`)},
-				{name: "command hangs", run: commandHangs},
-				{name: "inhibitor", run: inhibitedReboot},
-				{name: "pending shutdown", run: pendingShutdown},
-				{name: "package upgrade", run: packageUpgrade},
-				{name: "reserved turn", run: reservedTurn},
-				{name: "own machine", run: ownMachine},
-				{name: "shared machine", run: sharedMachine},
-			})
-		})
+	after, during := []string{`h1: serves`, `h2: run the command\n`, `h3: stop server`}, []string{`h1: start server`, `h2: reboot\n`, `h3: \| begun`}
+	either := []scene{
+		{"killed after turns", interruptedAt(syscall.SIGKILL, after), installed},
+		{"killed during turns", interruptedAt(syscall.SIGKILL, during), installed},
+		{"interrupted after turns", interruptedAt(syscall.SIGINT, after), installed},
+		{"interrupted during turns", interruptedAt(syscall.SIGINT, during), installed},
+		{"host does not return", hostDoesNotReturn, installed},
+		{"shared machine", sharedMachine, 3},
+		{"patch and reboot", patchAndReboot, installed},
+		{"failed command", failedCommand, installed},
+		{"command left running", commandLeftRunning, installed},
+		{"command that cuts the connection", commandCutsConnection, installed},
+		{"unconfirmed start", unconfirmedStart, installed},
+		{"signal during the start", signalDuringStart, installed},
+		{"lost reboot request", lostRebootRequest, installed},
+		{"lost reboot request and a refusal", lostAndRefusedReboot, installed},
+		{"lost reboot request and an outage", lostRebootDuringOutage, installed},
+		{"firewall after the reboot", firewallAfterReboot, installed},
+		{"missing disk", diskAfterReboot, installed},
+		{"voter dies during the command", voterDiesDuringCommand, installed},
+		{"voter dies before the stop", voterDiesAfter(`in this order`), installed},
+		{"voter dies after the stop", voterDiesAfter(`h1: stop server`), installed},
+		{"voter dies during the reboot", voterDiesAfter(`h1: run the command\n`), installed},
+		{"voter dies during the start", voterDiesAfter(`h1: reboot\n`), installed},
+		{"command hangs", commandHangs, installed},
+		{"package upgrade", packageUpgrade, installed},
 	}
+	t.Run("systemd", func(t *testing.T) {
+		t.Parallel()
+		play(t, testbed.Systemd, append(inTurn(testbed.Systemd, either...), []scene{ // these need logind, or a runlevel
+			{"inhibitor", inhibitedReboot, installed},
+			{"command that reboots", commandReboots, installed},
+			{"pending shutdown", pendingShutdown, installed},
+			{"reboot during the reconnection", rebootDuringReconnection, installed},
+			{"delayed reboot", delayedReboot, installed},
+			{"lost reboot request and an inhibitor", lostAndInhibitedReboot, installed},
+			{"late reboot", lateReboot, installed},
+		}...)...)
+	})
+	t.Run("plain", func(t *testing.T) {
+		t.Parallel()
+		play(t, testbed.Plain, append(inTurn(testbed.Plain, either...),
+			scene{"reserved turn", reservedTurn, installed}, scene{"own machine", ownMachine, installed})...)
+	})
 }
 
 // resetTally counts the boots and the runs of patch from now on.
 func (w *world) resetTally(t *testing.T) {
 	t.Helper()
-	harness.ExecAll(t, w.Servers, `printf '#!/bin/sh\necho >>/root/boots\n' >/etc/rc.local; chmod +x /etc/rc.local; : >/root/boots; : >/root/patches; rm -rf /var/lib/zkctl-host/roll-*`)
+	harness.ExecAll(t, w.Servers, `printf '#!/bin/sh\necho >>/root/boots\n' >/etc/rc.local; chmod +x /etc/rc.local; : >/root/boots; : >/root/patches`)
 }
 
 // wantTally waits until the "boots/runs" of all hosts match a pattern.
@@ -84,10 +90,11 @@ func (w *world) wantTally(t *testing.T, want string) {
 // leading returns an installation whose last host leads, so the order of a roll is that of the inventory. The tally begins.
 func (w *world) leading(t *testing.T) string {
 	t.Helper()
-	inv := w.installed(t)
-	w.OK(t, "leader", "move", "h3", "-i", inv, "--yes")
+	if w.Leader(t, w.inv) != w.Servers[2] {
+		w.SetUp().OK(t, "leader", "move", "h3", "-i", w.inv, "--yes")
+	}
 	w.resetTally(t)
-	return inv
+	return w.inv
 }
 
 // until starts zkctl, and returns when it has printed a line that matches.
@@ -99,9 +106,9 @@ func (w *world) until(t *testing.T, line string, args ...string) *fixture.Cmd {
 }
 
 func patchAndReboot(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	w.resetTally(t)
-	w.OK(t, "leader", "move", "h2", "-i", inv, "--yes")
+	w.SetUp().OK(t, "leader", "move", "h2", "-i", inv, "--yes")
 	args := []string{"restart", "-i", inv, "--run", `while [ "$(hostname)" = h3 ] && [ ! -e /run/go-on ]; do sleep 0.2; done; ` + patch, "--reboot", "--yes"}
 	var planned struct{ Plan struct{ Order []string } }
 	must(t, json.Unmarshal([]byte(w.OK(t, append(args, "--dry-run", "-o", "json")...).Stdout), &planned))
@@ -109,8 +116,7 @@ func patchAndReboot(t *testing.T, w *world) {
 		t.Errorf("the order is %q", planned.Plan.Order)
 	}
 	wr := w.StartWriter(t)
-	cmd := w.until(t, `h3: \$ while`, args...)                         // h1 has rebooted
-	undo(t, w.Servers[2:], "touch /run/go-on; sleep 1; rm /run/go-on") // a failure must not leave the command waiting
+	cmd := w.until(t, `h3: \$ while`, args...) // h1 has rebooted
 	execIn(t, w.Servers[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
 	says(t, w.Exits(t, 1, "stop", "-i", inv, "--yes").All(), "another zkctl is working")
 	execIn(t, w.Servers[2], "touch /run/go-on")
@@ -138,7 +144,7 @@ func failedCommand(t *testing.T, w *world) {
 	w.wantTally(t, "0/1 0/1 0/1")
 
 	says(t, w.OK(t, "status", "-i", inv, "--may-stop", "h1").Stdout, "h1 may go down now")
-	w.OK(t, "stop", "-i", inv, "--only", "h2", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h2", "--yes")
 	says(t, w.Exits(t, 3, "status", "-i", inv, "--may-stop", w.Servers[0].Addr.String()).Stdout, "h1 must not go down now")
 	w.OK(t, "status", "-i", inv, "--may-stop", "h2")
 	w.Exits(t, 3, "status", "-i", inv, "--may-stop", "h1", "--may-stop", "h2")
@@ -151,20 +157,18 @@ func failedCommand(t *testing.T, w *world) {
 	w.wantTally(t, "0/2 0/2 0/2")
 }
 
-func interruptedMaintenance(t *testing.T, w *world) {
-	const slow = `echo begun; sleep 3; ` + patch
-	for round := range 4 {
-		signal := []syscall.Signal{syscall.SIGKILL, syscall.SIGINT}[round/2]
-		steps := [][]string{{`h1: serves`, `h2: run the command\n`, `h3: stop server`}, {`h1: start server`, `h2: reboot\n`, `h3: \| begun`}}[round%2]
+// interruptedAt returns a scene in which a roll gets a signal after each of some lines, and is repeated.
+func interruptedAt(signal syscall.Signal, lines []string) func(*testing.T, *world) {
+	return func(t *testing.T, w *world) {
 		inv := w.leading(t)
 		wr := w.StartWriter(t)
-		args := []string{"restart", "-i", inv, "--run", slow, "--reboot", "--yes"}
-		for _, step := range steps {
+		args := []string{"restart", "-i", inv, "--run", `echo begun; sleep 3; ` + patch, "--reboot", "--yes"}
+		for _, line := range lines {
 			// Without all hosts, the run goes on without one, or refuses.
 			w.await(t, "all hosts", func(r fixture.Result) bool { return r.Code == 0 && !strings.Contains(r.All(), "FAILED") }, append(args, "--dry-run")...)
-			cmd := w.until(t, step, args...)
+			cmd := w.until(t, line, args...)
 			if must(t, cmd.Process.Signal(signal)); cmd.Wait(t).Code == 0 {
-				t.Fatalf("the run ended well after %v at %q", signal, step)
+				t.Fatalf("the run ended well after %v at %q", signal, line)
 			}
 		}
 		w.OK(t, args...)
@@ -194,9 +198,6 @@ func commandLeftRunning(t *testing.T, w *world) {
 // The usual way to reboot only if that is needed. Without the trap, a fast shutdown can end the command, which counts as a failure.
 func commandReboots(t *testing.T, w *world) {
 	inv := w.leading(t)
-	if w.flavour == testbed.Plain {
-		t.Skip("its init has no runlevel")
-	}
 	wr := w.StartWriter(t)
 	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || { trap '' TERM HUP; systemctl --no-block reboot; }; }`)
 	w.wantTally(t, "1/1 0/1 1/1")
@@ -205,7 +206,7 @@ func commandReboots(t *testing.T, w *world) {
 
 func commandCutsConnection(t *testing.T, w *world) {
 	inv := w.leading(t)
-	out := w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `sleep 1; pkill -f '^sshd: roo[t]'; seq 30000; read x || `+patch).All()
+	out := w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `sleep 1; pkill -f '^sshd.*: roo[t]'; seq 30000; read x || `+patch).All()
 	if says(t, out, "| 1\n", "| 30000\n", "patched h1"); strings.Count(out, "h1: | ") != 30001 {
 		t.Errorf("%d lines of output", strings.Count(out, "h1: | "))
 	}
@@ -217,17 +218,15 @@ func firewallAfterReboot(t *testing.T, w *world) {
 	need.Program(t, "nft", "nftables")
 	inv := w.leading(t)
 	harness.ExecAll(t, w.Servers, `echo "nft 'table inet test { chain in { type filter hook input priority 0; tcp dport 2888 drop; }; }'" >>/etc/rc.local`)
-	undo(t, w.Servers, "rm /etc/rc.local; nft flush ruleset")
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--reboot").All(), "restart h3: refused", "could not form a quorum", "2888 of h1")
 	w.wantTally(t, "1/0 1/0 0/0")
 }
 
 func diskAfterReboot(t *testing.T, w *world) {
 	inv, h := w.leading(t), w.Servers[0]
-	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	const dir = "/var/lib/zkctl/zkdatalog"
 	execIn(t, h, `cp -a $1 /root/disk && mount -t tmpfs disk $1 && cp -a /root/disk/. $1`, dir)
-	t.Cleanup(func() { w.bare(t) })
 	says(t, w.Exits(t, 1, "restart", "-i", inv, "--yes", "--only", "h1", "--timeout", "5s", "--run", "umount "+dir).All(), dir+" was on the file system at "+dir)
 	if serverPID(t, h) != "" {
 		t.Error("the server was started")
@@ -257,19 +256,17 @@ func ownMachine(t *testing.T, w *world) {
 }
 
 func sharedMachine(t *testing.T, w *world) {
-	w.bare(t)
-	t.Cleanup(func() { w.bare(t); harness.ExecAll(t, w.Servers, "rm -rf /opt/zk") })
 	second := func(name string, h *testbed.Host) string {
 		return fmt.Sprintf("  - {name: %s, address: %s, paths: {baseDir: /opt/zk}, ports: {client: 2182, quorum: 2889, election: 3889}}\n", name, h.Addr)
 	}
 	h1, h2 := w.Servers[0], w.Servers[1]
 	five := testutil.TempFile(t, "hosts.yaml", inventorySpec{}.text(w.Servers)+second("a", h1)+second("b", h2))
-	w.OK(t, "install", "-i", five, "--yes")
+	w.SetUp().OK(t, "install", "-i", five, "--yes")
 	w.resetTally(t)
 	wr := w.StartWriter(t)
 	args := []string{"restart", "-i", five, "--yes", "--run", patch, "--reboot"}
 	says(t, w.Exits(t, 1, append(args, "--only", "h1")...).All(), "the same machine has a", "--only a")
-	w.OK(t, "stop", "-i", five, "--only", "h3", "--yes")
+	w.SetUp().OK(t, "stop", "-i", five, "--only", "h3", "--yes")
 	says(t, w.Exits(t, 1, append(args, "--only", "h1,a")...).All(), "only 2 of 5 voters would be left")
 	says(t, w.Exits(t, 3, "status", "-i", five, "--may-stop", "a").Stdout, "h1 and a must not go down now")
 	w.OK(t, args...)
@@ -299,12 +296,13 @@ systemctl start zk; [ $2 = 2 ] || systemctl enable zk`, jar, fmt.Sprint(i+1))
 
 // TestPausesDuringMaintenance reports the longest pause of clients whose servers stay up. It needs a quiet machine.
 func TestPausesDuringMaintenance(t *testing.T) {
-	sample.Long(t)
 	for _, flavour := range []testbed.Flavour{testbed.Systemd, testbed.Plain} {
 		t.Run(string(flavour), func(t *testing.T) {
-			sampled(t)
-			w := newWorld(t, flavour, 3).scene(t)
-			inv := w.installedWith(t, inventorySpec{fastFailover: true})
+			if sampled(t); !hasTurn(flavour, "pauses") {
+				t.Skip("the other init system has its turn")
+			}
+			w := newWorld(t, flavour, 3)
+			inv := w.install(t, inventorySpec{fastFailover: true})
 			for _, role := range []string{"a follower", "the leader"} {
 				h := w.Leader(t, inv)
 				if role == "a follower" {

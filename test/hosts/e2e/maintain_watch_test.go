@@ -35,7 +35,7 @@ func voterDiesDuringCommand(t *testing.T, w *world) {
 func voterDiesAfter(line string) func(*testing.T, *world) {
 	return func(t *testing.T, w *world) {
 		inv, h := w.leading(t), w.Servers[1]
-		cmd := w.until(t, line, "restart", "-i", inv, "--yes", "--only", "h1,h3", "--timeout", "20s", "--break-lock", "--reboot", "--run", "sleep 1; "+patch)
+		cmd := w.until(t, line, "restart", "-i", inv, "--yes", "--only", "h1,h3", "--timeout", "10s", "--break-lock", "--reboot", "--run", "sleep 1; "+patch)
 		must(t, h.Kill(t.Context()))
 		_, last, _ := strings.Cut(ends(t, cmd, 1), "not everything was done")
 		if !regexp.MustCompile(`h2 does not answer|h2: .*connection lost`).MatchString(last) {
@@ -60,14 +60,10 @@ func commandHangs(t *testing.T, w *world) {
 }
 
 func inhibitedReboot(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("it needs systemd-logind")
-	}
 	inv, h := w.leading(t), w.Servers[0]
 	const inhibit = "systemd-run -q -u busy systemd-inhibit --what=shutdown --who=upgrade --why=packages sleep 1000; until systemd-inhibit --list | grep -q packages; do sleep 0.2; done"
-	undo(t, w.Servers[:1], "systemctl stop busy; :")
 	args := []string{"restart", "-i", inv, "--yes", "--only", "h1", "--reboot"}
-	says(t, w.Exits(t, 1, append(args, "--timeout", "20s", "--run", inhibit)...).All(), "a program inhibits the shutdown: upgrade", "started there again")
+	says(t, w.Exits(t, 1, append(args, "--timeout", "10s", "--run", inhibit)...).All(), "a program inhibits the shutdown: upgrade", "started there again")
 	before := serverRun(t, h)
 	if says(t, w.Exits(t, 1, append(args, "--timeout", "3s")...).All(), "(packages)"); serverRun(t, h) != before {
 		t.Error("the server was stopped")
@@ -79,17 +75,13 @@ func inhibitedReboot(t *testing.T, w *world) {
 
 	// The connection is lost between the command and the reboot.
 	cmd := w.until(t, "(?s)run the command\n.*wait until no program blocks", append(args, "--run", inhibit)...)
-	execIn(t, h, "pkill -f '^sshd: roo[t]'; systemctl stop busy")
+	execIn(t, h, "pkill -f '^sshd.*: roo[t]'; systemctl stop busy")
 	ends(t, cmd, 0)
 	w.wantTally(t, "2/0 0/0 0/0")
 }
 
 func pendingShutdown(t *testing.T, w *world) {
-	if w.flavour != testbed.Systemd {
-		t.Skip("its init cannot schedule a shutdown")
-	}
 	inv := w.leading(t)
-	undo(t, w.Servers[:1], "shutdown -c")
 	cmd := w.until(t, `h1: run the command\n`, "restart", "-i", inv, "--yes", "--run", "shutdown -r +30")
 	must(t, cmd.Process.Signal(syscall.SIGINT))
 	cmd.Wait(t)
@@ -107,21 +99,20 @@ func pendingShutdown(t *testing.T, w *world) {
 func packageUpgrade(t *testing.T, w *world) {
 	inv, h := w.leading(t), w.Servers[0]
 	command := regexp.MustCompile(`--run '(.*apt-get.*?)'`).FindStringSubmatch(string(testutil.ReadFile(t, "../../../docs/change.md")))[1]
-	execIn(t, h, `set -e; mkdir -p /srv/repo/apt/lists/partial; cd /srv/repo; cp /etc/environment . || : >environment
+	execIn(t, h, `set -e; mkdir -p /srv/repo/apt/lists/partial; cd /srv/repo
 for v in 1 2; do mkdir -p p$v/DEBIAN p$v/etc; echo "default $v" >p$v/etc/demo.conf; echo /etc/demo.conf >p$v/DEBIAN/conffiles
   printf "Package: demo\nVersion: $v\nArchitecture: all\nMaintainer: x <x@example.org>\nDescription: demo\n" >p$v/DEBIAN/control; dpkg-deb -b p$v demo$v.deb; done
 dpkg -i demo1.deb; echo edited >>/etc/demo.conf
 { cat p2/DEBIAN/control; echo "Filename: ./demo2.deb"; echo "Size: $(wc -c <demo2.deb)"; echo "SHA256: $(sha256sum <demo2.deb | cut -c1-64)"; } >Packages
 echo "deb [trusted=yes] file:/srv/repo ./" >apt/sources.list; echo 'Dir::Etc "/srv/repo/apt"; Dir::State::lists "/srv/repo/apt/lists";' >apt/conf
 APT_CONFIG=/srv/repo/apt/conf apt-get update; printf 'APT_CONFIG=/srv/repo/apt/conf\nhttps_proxy=http://127.0.0.1:3128\n' >>/etc/environment`)
-	undo(t, w.Servers[:1], "cp /srv/repo/environment /etc/; dpkg -P demo; rm -r /srv/repo")
 	out := w.OK(t, "restart", "-i", inv, "--yes", "--only", "h1", "--run", `[ -n "$APT_CONFIG" ] && echo "proxy $https_proxy" && `+command).All()
 	says(t, out, "| proxy http://127.0.0.1:3128")
 	wantIn(t, h, "install ok installed 2 edited", `echo $(dpkg-query -W -f '${Status} ${Version}' demo) $(tail -n 1 /etc/demo.conf)`)
 }
 
 func reservedTurn(t *testing.T, w *world) {
-	inv, hosts := w.leading(t), []string{"h1", "h2", "h3"}
+	inv, hosts := w.inv, []string{"h1", "h2", "h3"}
 	asking := lists.Map(hosts, func(h string) *fixture.Cmd {
 		return w.Command(t, fixture.Line("status", "-i", inv, "--may-stop", h, "--reserve", "1h")).Start(t)
 	})

@@ -15,9 +15,10 @@ import (
 // list. The leader leaves and returns with zkctl reconfig while a client
 // writes, and install accepts the list that the servers wrote.
 func changeMembers(t *testing.T, w *world) {
-	fixed := w.installed(t)
+	fixed := w.inv
 	spec := inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}}
-	all := w.installedWith(t, spec)
+	all := w.inventory(t, spec)
+	w.OK(t, "install", "-i", all, "--yes")
 	w.unchanged(t, all)
 	says(t, w.OK(t, "reconfig", "-i", all, "--yes").Stdout, "are those of the inventory")
 

@@ -16,19 +16,19 @@ import (
 func TestNetworks(t *testing.T) {
 	t.Parallel()
 	need.Program(t, "nft", "nftables")
-	playBare(t, testbed.Plain, 3, []scene{
-		{name: "rejecting firewall", run: rejectingFirewall},
-		{name: "no IPv6", run: func(t *testing.T, w *world) { w.OK(t, "plan", "-i", w.named(t, "fd00:77::1$i", "10.77.0.1$i")) }},
-		{name: "no route", run: noRoute},
-		{name: "other firewalls", run: otherFirewalls},
-		{name: "firewall after the check", run: firewallAfterCheck},
-		{name: "new host and new port", run: firewallAndChanges},
-		{name: "ufw", run: realUFW},
-		{name: "IPv6 dropped", run: droppedIPv6},
-		{name: "no IPv4 route", run: noIPv4Route},
-		{name: "several addresses", run: severalAddresses},
-		{name: "without bash", run: withoutBash},
-	})
+	play(t, testbed.Plain, []scene{
+		{"rejecting firewall", rejectingFirewall, 3},
+		{"no IPv6", func(t *testing.T, w *world) { w.OK(t, "plan", "-i", w.named(t, "fd00:77::1$i", "10.77.0.1$i")) }, 3},
+		{"no route", noRoute, 3},
+		{"other firewalls", otherFirewalls, 3},
+		{"firewall after the check", firewallAfterCheck, installed},
+		{"new host and new port", firewallAndChanges, 3},
+		{"ufw", realUFW, 3},
+		{"IPv6 dropped", droppedIPv6, 3},
+		{"no IPv4 route", noIPv4Route, 3},
+		{"several addresses", severalAddresses, 3},
+		{"without bash", withoutBash, 3},
+	}...)
 }
 
 // filter gives hosts a rule of nftables for incoming packets, until the test ends.
@@ -42,17 +42,15 @@ func filter(t *testing.T, hosts []*testbed.Host, rule string) {
 func (w *world) named(t *testing.T, addresses ...string) string {
 	t.Helper()
 	harness.ExecAll(t, w.Servers, `for i in 1 2 3; do for a in `+strings.Join(addresses, " ")+`; do echo "$a node$i"; done; done >>/etc/hosts`)
-	undo(t, w.Servers, `rest=$(grep -v ' node.$' /etc/hosts); echo "$rest" >/etc/hosts`)
 	text := regexp.MustCompile(`address: (10.77.0.1(.))`).ReplaceAllString(inventorySpec{}.text(w.Servers), "address: node$2, ssh: {address: $1}")
 	return testutil.TempFile(t, "hosts.yaml", text)
 }
 
-// addAddress gives host $i another address, until the test ends.
+// addAddress gives host $i another address.
 func (w *world) addAddress(t *testing.T, address string) {
 	t.Helper()
 	for i, h := range w.Servers {
 		execIn(t, h, fmt.Sprintf("i=%d; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=0 net.ipv6.conf.eth0.accept_dad=0; ip addr add %s dev eth0", i+1, address))
-		undo(t, []*testbed.Host{h}, fmt.Sprintf("i=%d; ip addr del %s dev eth0; sysctl -qw net.ipv6.conf.eth0.disable_ipv6=1", i+1, address))
 	}
 }
 
@@ -77,7 +75,6 @@ func otherFirewalls(t *testing.T, w *world) {
 
 func noRoute(t *testing.T, w *world) {
 	execIn(t, w.Servers[0], "ip route add unreachable 10.77.0.12")
-	undo(t, w.Servers[:1], "ip route del unreachable 10.77.0.12")
 	out := w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All()
 	says(t, out, "from h1: there is no route to 10.77.0.12", "from h2: h1 has no route back", "add the route on h1")
 	saysNot(t, out, "in the firewall")
@@ -85,8 +82,8 @@ func noRoute(t *testing.T, w *world) {
 
 // start has no check of the network, so it shows what install does about a firewall that the check has missed.
 func firewallAfterCheck(t *testing.T, w *world) {
-	inv := w.installed(t)
-	w.OK(t, "stop", "-i", inv, "--yes")
+	inv := w.inv
+	w.SetUp().OK(t, "stop", "-i", inv, "--yes")
 	filter(t, w.Servers, "tcp dport { 2888, 3888 } reject with tcp reset")
 	r := w.Exits(t, 1, "start", "-i", inv, "--yes", "--timeout", "2m")
 	says(t, r.All(), "3888 of h1 (10.77.0.11) are not reachable from h2 and h3: a firewall rejects", "from 10.77.0.12 and 10.77.0.13 in the firewall of h1")
@@ -98,7 +95,7 @@ func firewallAfterCheck(t *testing.T, w *world) {
 // The firewalls admit only what the ensemble has needed so far.
 func firewallAndChanges(t *testing.T, w *world) {
 	filter(t, w.Servers[:2], "ip saddr { 10.77.0.11, 10.77.0.12 } tcp dport { 2888, 3888 } accept; tcp dport 2800-3999 reject with tcp reset")
-	w.installedWith(t, inventorySpec{hosts: w.Servers[:2]})
+	w.OK(t, "install", "-i", w.inventory(t, inventorySpec{hosts: w.Servers[:2]}), "--yes")
 	says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{hosts: w.Servers[:2], extra: "ports: {election: 3889}"})).All(), "port 3889 of h1 (10.77.0.11) is not reachable from h2")
 	says(t, w.Exits(t, 1, "plan", "-i", w.inventory(t, inventorySpec{})).All(), "ports 2888 and 3888 of h2 (10.77.0.12) are not reachable from h3")
 }
@@ -107,7 +104,6 @@ func firewallAndChanges(t *testing.T, w *world) {
 func realUFW(t *testing.T, w *world) {
 	need.Program(t, "ufw", "ufw")
 	h, inv := w.Servers[0], w.inventory(t, inventorySpec{})
-	undo(t, w.Servers[:1], "ufw --force reset; nft flush ruleset")
 	execIn(t, h, "sed -i s/^IPV6=yes/IPV6=no/ /etc/default/ufw; ufw logging off; ufw default reject; ufw allow 22/tcp; ufw reject 2888/tcp; ufw reject 2181/tcp; ufw --force enable")
 	for _, command := range regexp.MustCompile(`run as root on h1: (.*)`).FindAllStringSubmatch(w.Exits(t, 1, "plan", "-i", inv).All(), -1) {
 		execIn(t, h, command[1])
@@ -140,7 +136,6 @@ func severalAddresses(t *testing.T, w *world) {
 
 func withoutBash(t *testing.T, w *world) {
 	need.Program(t, "busybox", "busybox")
-	harness.ExecAll(t, w.Servers, `shell=$(getent passwd root | cut -d: -f7); echo "$shell" >/root/shell; usermod -s /bin/sh root; mv /usr/bin/bash /usr/bin/bash.off`)
-	undo(t, w.Servers, `mv /usr/bin/bash.off /usr/bin/bash; usermod -s "$(cat /root/shell)" root`)
+	harness.ExecAll(t, w.Servers, `usermod -s /bin/sh root; mv /usr/bin/bash /usr/bin/bash.off`)
 	rejectingFirewall(t, w)
 }

@@ -15,7 +15,7 @@ import (
 
 // statusWords runs the commands that an on-call operator uses.
 func statusWords(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	leader := w.Leader(t, inv)
 	r := w.OK(t, "status", "-i", inv)
 	for _, h := range w.Servers {
@@ -69,11 +69,10 @@ func (w *world) checkDegraded(t *testing.T, inv string) {
 // purgeAndSchedule creates old files and purges them by hand, by the schedule
 // itself and from the controller.
 func purgeAndSchedule(t *testing.T, w *world) {
-	w.bare(t)
 	// With snapCount 100, a snapshot is due after 200 transactions.
 	inv := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, keepFor: 0, schedule: "03:30"}`})
 	history := w.inventory(t, inventorySpec{config: []string{"snapCount: 100"}, extra: `purge: {keep: 3, schedule: "03:30"}`}) // it keeps 48 hours by default
-	w.OK(t, "install", "-i", history, "--yes")
+	w.SetUp().OK(t, "install", "-i", history, "--yes")
 	w.Healthy(t, inv)
 	w.makeSnapshots(t, w.Servers[:1], 5)
 
@@ -84,7 +83,7 @@ func purgeAndSchedule(t *testing.T, w *world) {
 	if n := snapshots(t, h); n <= 5 {
 		t.Errorf("%d snapshots are left in spite of keepFor", n)
 	}
-	w.OK(t, "install", "-i", inv, "--yes")
+	w.SetUp().OK(t, "install", "-i", inv, "--yes")
 	one := *w
 	one.Servers = w.Servers[:1]
 	untouched := one.untouched(t)
@@ -162,14 +161,14 @@ func (w *world) runSchedule(t *testing.T, h *testbed.Host) {
 func (w *world) survivesPurge(t *testing.T, inv string) {
 	t.Helper()
 	h := w.Others(w.Leader(t, inv))[0]
-	w.OK(t, "restart", "-i", inv, "--only", h.Name, "--yes")
+	w.SetUp().OK(t, "restart", "-i", inv, "--only", h.Name, "--yes")
 	w.Healthy(t, inv)
 	w.OK(t, "znode", "stat", "/p000000", "--servers", h.Addr.String())
 }
 
 // loginProfile logs in to a host and uses zkctl there.
-func loginProfile(t *testing.T, w *world) {
-	w.installed(t)
+func (w *world) loginProfile(t *testing.T) {
+	t.Helper()
 	h := w.Servers[1]
 	for _, words := range []string{"zkctl version", "zkctl server status", "zkctl status --servers 127.0.0.1", "ls $ZOOCFGDIR/$ZOOCFG"} {
 		r := w.Sh(t, shellquote.Words("ssh", "-F", w.SSHConfig(), testbed.SudoUser+"@"+h.Name, "bash -lc '"+words+"'"))
@@ -179,14 +178,12 @@ func loginProfile(t *testing.T, w *world) {
 	}
 }
 
-// logFiles checks that the server has exactly one log.
-func logFiles(t *testing.T, w *world) {
-	w.installed(t)
-	for _, h := range w.Servers {
-		says(t, execIn(t, h, `cat /var/log/zkctl/zookeeper.log`), "level=INFO")
-		wantIn(t, h, "zookeeper", `stat -c %U /var/log/zkctl/zookeeper.log`)
-		execIn(t, h, "test ! -e "+dataDir+"/zkctl.log")
-	}
+// hasOneLog checks that the server of a host has exactly one log.
+func hasOneLog(t *testing.T, h *testbed.Host) {
+	t.Helper()
+	says(t, execIn(t, h, `cat /var/log/zkctl/zookeeper.log`), "level=INFO")
+	wantIn(t, h, "zookeeper", `stat -c %U /var/log/zkctl/zookeeper.log`)
+	execIn(t, h, "test ! -e "+dataDir+"/zkctl.log")
 }
 
 // makeSnapshots writes until each of some servers has more than n snapshots.

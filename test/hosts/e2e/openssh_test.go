@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -43,15 +42,15 @@ func (w *world) withOpenSSH(t *testing.T) (_ *world, logins func() int) {
 	}
 }
 
-func TestSSHClients(t *testing.T) {
-	for _, client := range []string{"builtin", "openssh"} {
-		t.Run(client, func(t *testing.T) {
-			w, logins := boot(t, testbed.Plain, 3).withOpenSSH(t)
-			wholeLife(t, w, testbed.SudoUser, ", client: "+client, []string{"restart", "--reboot", "--yes"})
-			if n := logins(); (n > 0) != (client == "openssh") {
-				t.Errorf("ssh has logged in %d times", n)
-			}
-		})
+func TestOpenSSH(t *testing.T) {
+	w, logins := boot(t, testbed.Plain, 3).withOpenSSH(t)
+	w.OK(t, "plan", "-i", w.inventory(t, inventorySpec{ssh: "user: root, client: builtin"}))
+	if n := logins(); n > 0 {
+		t.Errorf("with the builtin client, ssh has logged in %d times", n)
+	}
+	wholeLife(t, w, testbed.SudoUser, ", client: openssh", []string{"restart", "--reboot", "--yes"})
+	if logins() == 0 {
+		t.Error("ssh has not logged in")
 	}
 }
 
@@ -76,15 +75,13 @@ func TestOpenSSHAlone(t *testing.T) {
 
 // With -v, this prints how long plan takes with each client and a round trip of 100 ms.
 func TestPlanOnSlowLink(t *testing.T) {
-	w, _ := boot(t, testbed.Systemd, 3).withOpenSSH(t)
-	inv := w.inventory(t, inventorySpec{})
-	w.OK(t, "install", "-i", inv, "--yes")
+	w, _ := boot(t, testbed.Systemd, installed).withOpenSSH(t)
 	for _, h := range w.Servers {
 		must(t, w.Shape(t.Context(), testbed.ControllerName, h.Name, testbed.Shape{Delay: 50 * time.Millisecond}))
 	}
-	for _, client := range slices.Repeat([]string{"builtin", "openssh"}, 3) {
+	for _, client := range []string{"builtin", "openssh"} {
 		began := time.Now()
-		says(t, w.withEnv(append(w.Env, "ZKCTL_SSH_CLIENT="+client)...).OK(t, "plan", "-i", inv).Stdout, "nothing to do")
+		says(t, w.withEnv(append(w.Env, "ZKCTL_SSH_CLIENT="+client)...).OK(t, "plan", "-i", w.inv).Stdout, "nothing to do")
 		t.Logf("%s: %.1f s", client, time.Since(began).Seconds())
 	}
 }

@@ -14,7 +14,7 @@ import (
 // TestOperatorActs closes sessions with nothing but root on the hosts.
 func TestOperatorActs(t *testing.T) {
 	t.Parallel()
-	playBare(t, testbed.Systemd, 3, []scene{{"default", actsOnDefault}, {"secure", actsOnSecure}})
+	play(t, testbed.Systemd, scene{"default settings", actsOnDefault, 3}, scene{"secure settings", actsOnSecure, 3})
 }
 
 // holder opens a session that owns a znode, and returns its id.
@@ -27,7 +27,7 @@ func (w *world) holder(t *testing.T, h *testbed.Host, path string) string {
 }
 
 func actsOnDefault(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{config: []string{"4lw.checkACL: true"}, edits: []string{"name: h3,", "name: h3, role: observer,"}})
+	inv := w.install(t, inventorySpec{config: []string{"4lw.checkACL: true"}, edits: []string{"name: h3,", "name: h3, role: observer,"}})
 	leader := w.WithRole(w.Status(t, inv), "leader")
 	wantIn(t, leader, "600", `stat -c %a "$1/zkctl.token"`, dataDir)
 
@@ -56,7 +56,7 @@ func actsOnDefault(t *testing.T, w *world) {
 
 	// A server that has crashed leaves its file, which must not keep the directory.
 	execIn(t, leader, `cp -p "$1/zkctl.token" /run/token`, dataDir)
-	w.OK(t, "stop", "-i", inv, "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--yes")
 	execIn(t, leader, `! test -e "$1/zkctl.token" && mv /run/token "$1/zkctl.token"`, dataDir)
 	w.OK(t, "uninstall", "-i", inv, "--yes", "--delete-data")
 	execIn(t, leader, `! test -e "$1"`, dataDir)

@@ -13,13 +13,11 @@ import (
 // files outside the server's directories, and the sandbox of the server's unit
 // must allow access to them.
 func ownName(t *testing.T, w *world) {
-	w.bare(t)
 	spec := inventorySpec{config: []string{"java.security.auth.login.config: /home/ops/jaas.conf", "audit.enable: true", "auditlog.file: /srv/audit/zk.log"}}
 	for _, h := range w.Servers {
 		spec.edits = append(spec.edits, fmt.Sprintf("address: %s}", h.Addr), fmt.Sprintf("address: %s, ssh: {address: %s}}", h.Name, h.Addr))
-		execIn(t, h, `cp /etc/hosts /etc/hosts.before && sed -i "s/^.* $1\$/127.0.1.1 $1/" /etc/hosts && mkdir -p /home/ops &&
+		execIn(t, h, `sed -i "s/^.* $1\$/127.0.1.1 $1/" /etc/hosts && mkdir -p /home/ops &&
 echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret"; };' >/home/ops/jaas.conf`, h.Name)
-		defer execIn(t, h, `cat /etc/hosts.before >/etc/hosts; rm -rf /etc/hosts.before /home/ops /srv/audit`)
 	}
 	inv := w.inventory(t, spec)
 
@@ -28,5 +26,4 @@ echo 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_
 	t.Logf("installing on three bare hosts took %v", r.Took.Round(time.Millisecond))
 	harness.ExecAll(t, w.Servers, "grep 'operation=serverStart.*result=success' /srv/audit/zk.log")
 	says(t, w.OK(t, "install", "-i", inv, "--yes").Stdout, "nothing to do")
-	w.OK(t, "uninstall", "-i", inv, "--delete-data", "--yes")
 }

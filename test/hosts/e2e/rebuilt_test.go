@@ -9,7 +9,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/test/internal/fixture"
 	"github.com/zkctl/zkctl/test/internal/hostclient"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/testbed"
@@ -18,21 +17,18 @@ import (
 // restoreOnRebuiltHosts restores one backup twice, each time on hosts that have lost everything. Lock tokens grow, and a
 // kazoo client that runs all the time gets a new session.
 func restoreOnRebuiltHosts(t *testing.T, w *world) {
-	hosts, dir := w.Servers[:3], t.TempDir()
-	spec := inventorySpec{hosts: hosts}
-	inv := w.installedWith(t, spec)
+	hosts, inv, dir := w.Servers, w.inv, t.TempDir()
 	next := w.kazoo(t, hosts)
 	last := max(next("zxid"), w.lockToken(t, hosts))
 	w.OK(t, "backup", "-i", inv, "--to", dir) // with the session of the client
 	files := testutil.Glob(t, filepath.Join(dir, "*.tar.gz"), 0)
 	for range 2 {
-		w.OK(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
+		w.SetUp().OK(t, "leader", "move", "-i", inv, "--yes") // the client sees a later epoch than that of the backup
 		last = max(last, w.lockToken(t, hosts))
-		w.bare(t)
-		rebuilt := w.inventory(t, spec)
-		install := w.Command(t, fixture.Line("install", "-i", rebuilt, "--yes")).Start(t)
+		w.Wipe(t, hosts...)
 		w.CountFault() // the empty servers turn away the client, which has seen later zxids, and doctor rightly says so
-		ends(t, install, 0)
+		rebuilt := w.inventory(t, inventorySpec{})
+		w.SetUp().OK(t, "install", "-i", rebuilt, "--yes")
 		r := w.OK(t, "restore", "-i", rebuilt, "--yes", files[0])
 		first, _, _ := strings.Cut(r.Stdout, "\n")
 		token := w.lockToken(t, hosts)

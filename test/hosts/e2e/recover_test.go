@@ -1,11 +1,9 @@
 package e2e
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
-	"sync"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/testbed"
@@ -14,12 +12,8 @@ import (
 // TestLostHosts covers the loss of most hosts, and of all of them.
 func TestLostHosts(t *testing.T) {
 	t.Parallel()
-	playBare(t, testbed.Plain, 5, []scene{
-		{name: "restore on rebuilt hosts", run: restoreOnRebuiltHosts},
-		{name: "one of three", run: recoverOneOfThree},
-		{name: "two of five", run: recoverTwoOfFive},
-		{name: "observer", run: recoverFromObserver},
-	})
+	play(t, testbed.Plain, scene{"restore on rebuilt hosts", restoreOnRebuiltHosts, installed},
+		scene{"one of three", recoverOneOfThree, 5}, scene{"two of five", recoverTwoOfFive, 5}, scene{"observer", recoverFromObserver, 4})
 }
 
 // lose cuts the power of hosts. The function that it returns boots them again with their servers.
@@ -30,14 +24,12 @@ func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
 	}
 	routes := func(verb string) { // they spare each command its time limit for a connection
 		for _, h := range hosts {
-			must(t, w.Controller().Command(context.Background(), "ip", "route", verb, "unreachable", h.Addr.String()).Run())
+			must(t, w.Controller().Command(t.Context(), "ip", "route", verb, "unreachable", h.Addr.String()).Run())
 		}
 	}
 	routes("add")
-	reach := sync.OnceFunc(func() { routes("del") })
-	t.Cleanup(reach)
 	return func() {
-		reach()
+		routes("del")
 		for _, h := range hosts {
 			must(t, h.Boot(t.Context()))
 			if serverPID(t, h) == "" {
@@ -50,13 +42,13 @@ func (w *world) lose(t *testing.T, hosts ...*testbed.Host) (back func()) {
 // recoverOneOfThree: the survivor serves alone. The other two return, and stop serving. New hosts make it an ensemble again.
 func recoverOneOfThree(t *testing.T, w *world) {
 	h := w.Servers
-	inv := w.installedWith(t, inventorySpec{hosts: h[:3]})
+	inv := w.install(t, inventorySpec{hosts: h[:3]})
 	k := w.keep(t, h[:1])
 	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "there is nothing to recover")
-	w.OK(t, "stop", "-i", inv, "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--yes")
 	says(t, w.Exits(t, 1, "recover", "-i", inv, "--yes").All(), "a quorum has its data", "zkctl start")
-	w.OK(t, "start", "-i", inv)
-	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.SetUp().OK(t, "start", "-i", inv)
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	w.create(t, h[1:3], "/later")
 	before := w.lockToken(t, h[1:3])
 	back := w.lose(t, h[1], h[2])
@@ -90,9 +82,9 @@ func (w *world) areGivenUp(t *testing.T, hosts []*testbed.Host) {
 // after each step. The lost hosts return, and serve until they are told.
 func recoverTwoOfFive(t *testing.T, w *world) {
 	h := w.Servers
-	inv := w.installedWith(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}})
+	inv := w.install(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}})
 	w.create(t, h[:1], "/first")
-	w.OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h1", "--yes")
 	k := w.keep(t, h[1:2])
 	back := w.lose(t, h[2:]...)
 
@@ -133,10 +125,10 @@ func recoverTwoOfFive(t *testing.T, w *world) {
 // only copy.
 func recoverFromObserver(t *testing.T, w *world) {
 	h := w.Servers
-	inv := w.installedWith(t, inventorySpec{hosts: h[:4], edits: []string{"name: h4,", "name: h4, role: observer,"}})
+	inv := w.install(t, inventorySpec{edits: []string{"name: h4,", "name: h4, role: observer,"}})
 	text := readText(t, inv)
 	k := w.keep(t, h[3:4])
-	w.OK(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h2", "--only", "h3", "--yes")
 	w.lose(t, h[0])
 	execIn(t, h[1], "rm -rf /var/lib/zkctl/*/version-2; /etc/init.d/zkctl-h2 start")
 	execIn(t, h[2], "rm -rf /etc/zkctl /var/lib/zkctl* /etc/init.d/zkctl-* "+hostBinary)

@@ -40,6 +40,7 @@ func (d *desk) rehearse() *desk {
 }
 
 func TestRehearsalWhileAllAreDown(t *testing.T) {
+	t.Parallel()
 	t.Run("the original returns first", func(t *testing.T) {
 		d := installedDesk(t, 3, "")
 		c := d.rehearse()

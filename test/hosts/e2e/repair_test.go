@@ -68,6 +68,7 @@ func TestHostsReturnWithoutWrites(t *testing.T) {
 
 // The lost hosts have their own member list, in which they are a quorum.
 func TestHostsReturnWithReconfig(t *testing.T) {
+	t.Parallel()
 	for name, alone := range map[string]string{"standalone": "true", "leader": "false"} {
 		t.Run(name, func(t *testing.T) {
 			keys := "  reconfigEnabled: true\n  standaloneEnabled: " + alone + "\n" + deskLogins

@@ -6,19 +6,11 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// TestReplace moves the leader to another machine while a client writes, once
-// with the member list in zoo.cfg and once with reconfigEnabled.
-func TestReplace(t *testing.T) {
-	t.Parallel()
-	playBare(t, testbed.Plain, 4, []scene{
-		{"fixed members", func(t *testing.T, w *world) { replaceLeader(t, w, nil) }},
-		{"reconfigEnabled", func(t *testing.T, w *world) { replaceLeader(t, w, []string{"reconfigEnabled: true", `skipACL: "yes"`}) }},
-	})
-}
-
-func replaceLeader(t *testing.T, w *world, config []string) {
+// TestReplaceWithReconfig moves the leader to another machine. test/hosts/promises does so with the member list in zoo.cfg.
+func TestReplaceWithReconfig(t *testing.T) {
+	w := boot(t, testbed.Plain, 4)
 	spare := w.Servers[3]
-	inv := w.installedWith(t, inventorySpec{config: config, hosts: w.Servers[:3]})
+	inv := w.install(t, inventorySpec{config: []string{"reconfigEnabled: true", `skipACL: "yes"`}, hosts: w.Servers[:3]})
 	old := w.Leader(t, inv)
 	w.OK(t, "replace", old.Name, "--address", spare.Addr.String(), "-i", inv, "--yes")
 	if has(t, old, "[ -e /etc/zkctl/zoo.cfg ]") || serverPID(t, old) != "" {

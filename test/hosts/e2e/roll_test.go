@@ -57,7 +57,7 @@ QuorumLearner { org.apache.zookeeper.server.auth.DigestLoginModule required user
 
 // shutOutClients binds the client port to the loopback address of each host. The servers answer there, but serve nobody.
 func shutOutClients(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	const files = "cat /etc/zkctl/zoo.cfg /etc/systemd/system/zkctl-* /etc/init.d/zkctl-* 2>/dev/null; ls /etc/rc?.d /etc/systemd/system/*.wants 2>/dev/null; :"
 	before := w.onEach(t, files)
 	bad := w.inventory(t, inventorySpec{config: []string{"clientPortAddress: 127.0.0.1"}, extra: "service: {maxOpenFiles: 4000}"})

@@ -1,27 +1,62 @@
 package e2e
 
 import (
+	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// sampled marks a test or a scene as a case. Most are left to the samples.
+// sampled marks a test or a scene as a case, and skips it unless it has its turn. Most cases are left to the samples.
 func sampled(t *testing.T) {
 	t.Helper()
 	always := []string{
-		"TestPlain/install", "TestPlain/status", "TestPlain/undo", "TestPlain/documentation", "TestSystemd/install",
+		"TestPlain/install", "TestPlain/status", "TestPlain/undo", "TestSystemd/install", "TestDocumentation",
 		"TestLocalDemo", "TestInventoryFaults", "TestInventorySources",
 	}
 	long := []string{
-		"TestMaintenance/systemd/interrupted", "TestMaintenance/plain/interrupted", "TestNetworks/ufw", "TestSSHAlone",
-		"TestSSHClients/builtin", "TestSSHClients/openssh", "TestOpenSSHAlone", "TestPlanOnSlowLink",
-		"TestToolSets/uutils_beside_GNU", "TestToolSets/sudo-rs_with_a_password",
+		"TestHealth/own_operations", "TestNetworks/ufw", "TestSSHAlone", "TestOpenSSH", "TestOpenSSHAlone", "TestPlanOnSlowLink",
+		"TestPausesDuringMaintenance", "TestToolSets/uutils_beside_GNU", "TestToolSets/sudo-rs_with_a_password",
 	}
-	if slices.Contains(long, t.Name()) {
+	includes := func(name string) bool { return strings.HasPrefix(t.Name()+"/", name+"/") }
+	if slices.ContainsFunc(long, includes) {
 		sample.Long(t)
 	} else {
-		sample.Case(t, slices.Contains(always, t.Name()))
+		sample.Case(t, slices.ContainsFunc(always, includes))
 	}
+	for _, group := range alternatives() {
+		if i := slices.Index(group, path.Base(t.Name())); i >= 0 && !sample.Full() && i != turn(group[0], len(group)) {
+			t.Skip("it has its turn with another seed: set " + sample.FullVariable + "=1")
+		}
+	}
+}
+
+// alternatives returns groups of expensive cases, by the last part of their names. A run has one case of each group.
+func alternatives() [][]string {
+	return [][]string{
+		{"TestSecureRunningEnsemble", "TestManagedTLS"},
+		{"own_operations", "TestOpenSSH", "TestMaintenanceOfApache"},
+		{"busybox_beside_bash", "uutils_beside_GNU", "sudo-rs_with_a_password"},
+		{"outdated_inventory", "disks_not_mounted"},
+		{"hung", "hung_without_systemd"},
+		{"default_settings", "secure_settings"},
+		{"restore_on_rebuilt_hosts", "two_of_five"},
+		{"change_hosts", "change_members"},
+		{"keep_server_ids", "shared_machine"},
+		{"killed_after_turns", "killed_during_turns", "interrupted_after_turns", "interrupted_during_turns"},
+		{"voter_dies_before_the_stop", "voter_dies_during_the_reboot"},
+		{"voter_dies_after_the_stop", "voter_dies_during_the_start"},
+	}
+}
+
+// turn is [sample.Turn] with the same answer for four seeds in a row. In these, a case meets each release of Debian with each
+// init system.
+func turn(name string, n int) int { return sample.Turn(name, 4*n) / 4 }
+
+// hasTurn reports whether a case for both init systems runs with this one.
+func hasTurn(flavour testbed.Flavour, name string) bool {
+	return sample.Full() || (sample.Turn(name, 4) < 2) == (flavour == testbed.Systemd)
 }

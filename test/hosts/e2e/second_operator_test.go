@@ -12,6 +12,7 @@ import (
 
 // An operator who has only the inventory repairs an ensemble with logins, ACLs, and no port without TLS.
 func TestSecondOperator(t *testing.T) {
+	t.Parallel()
 	for clientAuth, lacks := range map[string][]string{"want": {"hosts-tls"}, "need": {"hosts-tls/ca.key", "hosts-tls/operator.pem"}} {
 		t.Run(clientAuth, func(t *testing.T) {
 			keys := "  ssl.clientAuth: " + clientAuth + "\ntls: {managed: true}\nports: {secureOnly: true}\n" +
@@ -59,9 +60,9 @@ func TestSecondOperatorReplacesMachine(t *testing.T) {
 	spec := inventorySpec{hosts: hosts[:3], ssh: "user: root, connectTimeout: 5s", extra: "tls: {managed: true}\n" + deskLogins}
 	own, copied := w.inventory(t, spec), w.inventory(t, spec)
 	writePasswords(t, own, "1", "admin", "app")
-	w.OK(t, "install", "-i", own, "--yes")
+	w.SetUp().OK(t, "install", "-i", own, "--yes")
 	w.OK(t, "znode", "create", "/a", "kept", "-i", own)
-	w.OK(t, "stop", "--only", hosts[2].Name, "-i", own, "--yes")
+	w.SetUp().OK(t, "stop", "--only", hosts[2].Name, "-i", own, "--yes")
 	must(t, hosts[2].Unplug(t.Context()))
 
 	spare := hosts[3].Addr.String()

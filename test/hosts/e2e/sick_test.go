@@ -25,7 +25,7 @@ func TestSickHosts(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := boot(t, c.flavour, 5)
 			h := w.Servers
-			inv := w.installedWith(t, inventorySpec{hosts: h[:4]})
+			inv := w.install(t, inventorySpec{hosts: h[:4]})
 			k := w.keep(t, h[:4])
 			t.Cleanup(func() { harness.Each(t, w.Servers, (*testbed.Host).ThawDisk) })
 			// A process that waits for its disk cannot end. It must do so once the disk answers.

@@ -20,12 +20,13 @@ import (
 // TestSpread moves the leader and the clients to where they should be.
 func TestSpread(t *testing.T) {
 	t.Parallel()
-	play(t, testbed.Plain, []scene{{name: "preferred leader", run: preferredLeader}, {name: "balance", run: balanceClients}, {name: "local sessions", run: balanceLocalSessions}})
+	play(t, testbed.Plain,
+		scene{"preferred leader", preferredLeader, 3}, scene{"balance", balanceClients, 3}, scene{"local sessions", balanceLocalSessions, 3})
 }
 
 func preferredLeader(t *testing.T, w *world) {
 	// With a short tick, each stall of a busy machine would make the favorite wait anew.
-	inv := w.installedWith(t, inventorySpec{edits: []string{"name: h1,", "name: h1, leaderPriority: 10,", "name: h3,", "name: h3, leaderPriority: 0,",
+	inv := w.install(t, inventorySpec{edits: []string{"name: h1,", "name: h1, leaderPriority: 10,", "name: h3,", "name: h3, leaderPriority: 0,",
 		"tickTime: 500", "tickTime: 2000", "syncLimit: 10", "syncLimit: 3"}})
 	leads := func(anyOf ...string) { // each is a name and a reason
 		t.Helper()
@@ -49,7 +50,7 @@ func preferredLeader(t *testing.T, w *world) {
 	says(t, w.OK(t, "status", "-i", inv).Stdout, "h1 has a higher leaderPriority, but an operator chose h3")
 
 	// A leader that stops passes over the lowest priority. The next one keeps the role while the command runs.
-	w.OK(t, "leader", "move", "h1", "-i", inv, "--yes")
+	w.SetUp().OK(t, "leader", "move", "h1", "-i", inv, "--yes")
 	cmd := w.until(t, `\| waiting`, "restart", "-i", inv, "--yes", "--only", "h1", "--run", "echo waiting; until [ -e /run/go-on ]; do sleep 0.2; done")
 	leads("h2 command-runs")
 	execIn(t, w.Servers[0], "touch /run/go-on")
@@ -61,10 +62,9 @@ func preferredLeader(t *testing.T, w *world) {
 }
 
 func balanceClients(t *testing.T, w *world) {
-	w.bare(t)
 	const total = 300
-	inv := w.installedWith(t, inventorySpec{config: []string{"maxClientCnxns: 0"}})
-	w.OK(t, "stop", "-i", inv, "--only", "h3", "--yes")
+	inv := w.install(t, inventorySpec{config: []string{"maxClientCnxns: 0"}})
+	w.SetUp().OK(t, "stop", "-i", inv, "--only", "h3", "--yes")
 	var expired atomic.Int32
 	owners := make(map[string]bool)
 	for i := range total {
@@ -86,7 +86,7 @@ func balanceClients(t *testing.T, w *world) {
 			owners[fmt.Sprintf("0x%x", conn.SessionID())] = true
 		}
 	}
-	w.OK(t, "start", "-i", inv)
+	w.SetUp().OK(t, "start", "-i", inv)
 	says(t, w.OK(t, "restart", "-i", inv, "--only", "h3", "--yes").Stdout, "zkctl clients balance -i "+inv)
 	says(t, w.OK(t, "clients", "balance", "-i", inv, "--dry-run").Stdout, "must move", "0 with ephemerals")
 	says(t, w.Exits(t, 1, "clients", "balance", "-i", inv).Stderr, "nothing was changed")
@@ -113,7 +113,7 @@ func balanceClients(t *testing.T, w *world) {
 
 // A local session would end with its connection.
 func balanceLocalSessions(t *testing.T, w *world) {
-	inv := w.installedWith(t, inventorySpec{config: []string{"localSessionsEnabled: true"}})
+	inv := w.install(t, inventorySpec{config: []string{"localSessionsEnabled: true"}})
 	for _, h := range slices.Repeat(w.Servers[1:], 4) { // a follower and the leader
 		conn, _ := w.Connect(t, []*testbed.Host{h})
 		eventually(t, "a session", func() error { _, _, err := conn.Exists("/"); return err })

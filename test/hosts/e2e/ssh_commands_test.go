@@ -158,6 +158,10 @@ func (w *world) types(t *testing.T, commands ...sshCommand) {
 		if backups, _ := filepath.Glob(filepath.Join(w.Dir, "backups/*")); backups != nil {
 			c.line = strings.ReplaceAll(c.line, "{backup}", backups[0])
 		}
+		operator := &w.Fixture
+		if strings.HasSuffix(c.line, "--yes") {
+			operator = w.sometimes(c.line)
+		}
 		if c.lasts {
 			s := w.terminal(t, strings.Fields(c.line)...)
 			eventually(t, c.line+" to print "+c.says, func() error {
@@ -170,7 +174,7 @@ func (w *world) types(t *testing.T, commands ...sshCommand) {
 			saysNot(t, s.String(), "try:")
 			must(t, s.cmd.Process.Signal(os.Interrupt))
 			s.cmd.Wait(t) // some commands die from the signal
-		} else if r := w.Zkctl(t, strings.Fields(c.line)...); r.Code != c.status || !strings.Contains(r.All(), c.says) {
+		} else if r := operator.Zkctl(t, strings.Fields(c.line)...); r.Code != c.status || !strings.Contains(r.All(), c.says) {
 			t.Errorf("zkctl %s: exit status %d, want %d and %q\n%s", c.line, r.Code, c.status, c.says, r.All())
 		}
 	}

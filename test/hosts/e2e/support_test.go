@@ -28,7 +28,7 @@ func bundled(t *testing.T, archive string) map[string]string {
 // TestSupportBundle gives an ensemble every secret that it can have, and looks for each in the bundle.
 func TestSupportBundle(t *testing.T) {
 	w := boot(t, testbed.Systemd, 3)
-	inv := w.installedWith(t, inventorySpec{config: []string{
+	inv := w.install(t, inventorySpec{config: []string{
 		`DigestAuthenticationProvider.superDigest: "super:D/InIHSb7yEEbrWz8b9l71RjZJU="`, `SASLAuthenticationProvider.superPassword: secret-01`,
 		`ssl.keyStore.password: "secret-02 with spaces"`, `ssl.trustStore.password: secret-03`,
 		`ssl.quorum.keyStore.password: secret-04`, `ssl.quorum.trustStore.password: secret-05`,

@@ -15,7 +15,7 @@ import (
 // halfway. Then it renews the certificates and their authority, and goes back.
 func TestManagedTLS(t *testing.T) {
 	w := boot(t, testbed.Plain, 3)
-	inv := w.installedWith(t, inventorySpec{extra: "auth: {servers: {open: true}}"}) // only TLS keeps the observer out
+	inv := w.install(t, inventorySpec{extra: "auth: {servers: {open: true}}"}) // only TLS keeps the observer out
 	if !w.admitsPlain(t, w.Leader(t, inv)) {
 		t.Fatal("without TLS, the leader does not answer an observer")
 	}

@@ -6,20 +6,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/shellquote"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // TestTrials shows that install tries the purge, the backup and the boot hook under a real systemd and a real cron's files.
 func TestTrials(t *testing.T) {
 	t.Parallel()
-	t.Run("systemd", func(t *testing.T) {
-		playBare(t, testbed.Systemd, 1, []scene{{name: "below usr", run: jobsBelowUsr}, {name: "faults", run: unitFaults},
-			{name: "slow journal", run: slowJournal}, {name: "places", run: jobsAnywhere}, {name: "late mount", run: lateMount}})
-	})
-	t.Run("cron", func(t *testing.T) {
-		playBare(t, testbed.Plain, 1, []scene{{name: "faults", run: cronFaults}, {name: "crontab", run: rootCrontab}})
-	})
+	scenes := []scene{{"faults", unitFaults, 1}, {"below usr", jobsBelowUsr, 1}, {"slow journal", slowJournal, 1}, {"late mount", lateMount, 1}}
+	for i, top := range []string{"/etc/zk", "/boot/zk", "/home/zk", "/root/zk", "/run/user/zk", "/tmp/zk", "/var/tmp/zk", "/dev/shm/zk",
+		"/to-home/new/zk", "/to-tmp/zk", "/to-usr/zk", "/via-home/zk", "/usr/local/50% zk", "/home/50% zk"} {
+		if sample.Full() || i%3 == turn("places", 3) {
+			scenes = append(scenes, scene{"in" + strings.ReplaceAll(top, "/", " "), func(t *testing.T, w *world) { jobsBelow(t, w, top) }, 1})
+		}
+	}
+	play(t, testbed.Systemd, scenes...)
+	play(t, testbed.Plain, scene{"faults of cron", cronFaults, 1}, scene{"crontab", rootCrontab, 1})
 }
 
 // withJobs returns the inventory of a server with a backup, whose copy command leaves /run/lock/copied.
@@ -43,13 +45,9 @@ func (w *world) jobsWork(t *testing.T, dir string) {
 	execIn(t, h, `systemctl start $1-purge && systemctl start $1-backup && ls "$2"/*.tar.gz && rm /run/lock/copied`, "zkctl-"+h.Name, dir)
 }
 
-// removeBelow, with some directories after it, removes an installation that [world.bare] does not know.
-const removeBelow = "systemctl stop 'zkctl-*'; rm -rf "
-
 func jobsBelowUsr(t *testing.T, w *world) {
 	const paths, dir = "baseDir: /usr/local/zookeeper", "/usr/local/backups"
 	h, inv := w.Servers[0], w.withJobs(t, paths, dir)
-	undo(t, w.Servers, removeBelow+"/usr/local/zookeeper "+dir)
 	w.dropIn(t, "-backup", "InaccessiblePaths="+dir)
 	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the backup of "+h.Name, "write to "+dir, "sandbox")
 	says(t, w.Zkctl(t, "doctor", "-i", inv).All(), "backup-fails", "-backup.service failed")
@@ -103,7 +101,6 @@ func unitFaults(t *testing.T, w *world) {
 // report, so journald cannot tell its unit.
 func slowJournal(t *testing.T, w *world) {
 	h, inv := w.Servers[0], w.inventory(t, inventorySpec{})
-	undo(t, w.Servers, "systemctl kill -s CONT systemd-journald; rm /etc/systemd/system/journal@.service")
 	execIn(t, h, `printf '[Service]\nType=oneshot\nExecStart=/bin/systemctl kill -s %%i systemd-journald\n' >/etc/systemd/system/journal@.service`)
 	const paused = "\n[Unit]\nWants=journal@STOP.service journal@CONT.service\nAfter=journal@STOP.service\nBefore=journal@CONT.service"
 
@@ -114,29 +111,21 @@ func slowJournal(t *testing.T, w *world) {
 
 	w.dropIn(t, "-purge", "User=missing"+paused)
 	says(t, w.Exits(t, 1, "install", "-i", inv, "--yes").All(), "try the purge of "+h.Name, "step USER")
-	w.dropIn(t, "-purge", "")
 }
 
-// jobsAnywhere installs in places that a sandbox protects or hides, also behind symbolic links.
-func jobsAnywhere(t *testing.T, w *world) {
-	h := w.Servers[0]
-	execIn(t, h, `mkdir -p /home/data /var/tmp/data /usr/local/data /srv/data && ln -s /home/data /to-home && ln -s var/tmp/data /to-tmp &&
+// jobsBelow installs in a place that a sandbox protects or hides, or behind symbolic links.
+func jobsBelow(t *testing.T, w *world, top string) {
+	t.Helper()
+	execIn(t, w.Servers[0], `mkdir -p /home/data /var/tmp/data /usr/local/data /srv/data && ln -s /home/data /to-home && ln -s var/tmp/data /to-tmp &&
 ln -s /usr/local/data /to-usr && ln -s /srv/data /home/hop && ln -s /home/hop /via-home && chmod 755 /root`)
-	for _, top := range []string{"/etc/zk", "/boot/zk", "/home/zk", "/root/zk", "/run/user/zk", "/tmp/zk", "/var/tmp/zk", "/dev/shm/zk",
-		"/to-home/new/zk", "/to-tmp/zk", "/to-usr/zk", "/via-home/zk", "/usr/local/50% zk", "/home/50% zk"} {
-		t.Run(strings.ReplaceAll(top, "/", " "), func(t *testing.T) {
-			w.bare(t)
-			undo(t, w.Servers, removeBelow+shellquote.Word(top))
-			paths := fmt.Sprintf("baseDir: %q", top+"/base")
-			if strings.HasPrefix(top, "/run") || strings.HasPrefix(top, "/dev") { // no program runs from there, and there is little room
-				paths = fmt.Sprintf("confDir: %q", top+"/conf")
-			}
-			inv := w.withJobs(t, paths+", allowVolatile: true", top+"/backups")
-			w.OK(t, "install", "-i", inv, "--yes")
-			says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
-			w.jobsWork(t, top+"/backups")
-		})
+	paths := fmt.Sprintf("baseDir: %q", top+"/base")
+	if strings.HasPrefix(top, "/run") || strings.HasPrefix(top, "/dev") { // no program runs from there, and there is little room
+		paths = fmt.Sprintf("confDir: %q", top+"/conf")
 	}
+	inv := w.withJobs(t, paths+", allowVolatile: true", top+"/backups")
+	w.OK(t, "install", "-i", inv, "--yes")
+	says(t, w.OK(t, "plan", "-i", inv).All(), "nothing to do")
+	w.jobsWork(t, top+"/backups")
 }
 
 // lateMount lets the backup start before the disk of its directory is mounted.

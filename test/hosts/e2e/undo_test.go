@@ -15,7 +15,7 @@ var undoZnodes = flag.Int("undo.znodes", 1000, "the size of the tree that the sc
 
 // undoDelete deletes a tree while another client writes elsewhere, finds the delete, and undoes it.
 func undoDelete(t *testing.T, w *world) {
-	inv := w.installed(t)
+	inv := w.inv
 	var file strings.Builder
 	file.WriteString(`{"zkctlExport": 1, "znodes": [{"path":"/queue","counter":17}`)
 	for i := range *undoZnodes {
@@ -48,5 +48,4 @@ func undoDelete(t *testing.T, w *world) {
 	w.OK(t, "znode", "diff", "-i", inv, "/"+before, "/undo")
 	says(t, w.OK(t, "znode", "create", "-i", inv, "-s", "/undo/queue/n-").All(), "n-0000000017")
 	w.wantPIDs(t, pids)
-	w.OK(t, "znode", "deleteall", "-i", inv, "/undo")
 }

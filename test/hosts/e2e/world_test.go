@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"github.com/zkctl/zkctl/test/ensemble"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -40,23 +42,42 @@ var (
 type world struct {
 	fixture.Fixture
 	flavour testbed.Flavour
+	inv     string // the inventory of a scene that begins with an installed ensemble
 }
 
-// boot begins a case that has hosts of its own, and runs beside other cases.
+// boot begins a case that runs beside other cases. hosts is as in a [scene].
 func boot(t *testing.T, flavour testbed.Flavour, hosts int) *world {
 	t.Helper()
 	sampled(t)
 	t.Parallel()
-	return newWorld(t, flavour, hosts).scene(t)
+	return newWorld(t, flavour, hosts)
 }
 
-func newWorld(t *testing.T, flavour testbed.Flavour, n int) *world {
+func newWorld(t *testing.T, flavour testbed.Flavour, hosts int) *world {
 	t.Helper()
-	return &world{*fixture.Boot(t, testbed.Options{Hosts: n, Flavour: flavour, DiskSize: 4 << 30, NoSync: true}), flavour}
+	o := testbed.Options{Hosts: cmp.Or(hosts, 3), Flavour: flavour, DiskSize: 4 << 30, NoSync: true}
+	if hosts != installed {
+		return &world{Fixture: *fixture.Boot(t, o).Case(t), flavour: flavour}
+	}
+	f := fixture.Prepared(t, "installed", o, func(f *fixture.Fixture) {
+		(&world{Fixture: *f}).install(t, inventorySpec{})
+		// Otherwise each copy would begin with the record of a crash.
+		harness.ExecAll(t, f.Servers, `s=zkctl-$(hostname); if [ -d /run/systemd/system ]; then systemctl stop $s; else /etc/init.d/$s stop; fi`)
+	})
+	w := &world{Fixture: *f.Case(t), flavour: flavour}
+	w.inv = w.inventory(t, inventorySpec{})
+	w.Healthy(t, w.inv)
+	return w
 }
 
-// scene returns the world for one scene.
-func (w *world) scene(t *testing.T) *world { return &world{*w.Scene(t), w.flavour} }
+// sometimes returns a fixture that checks the promises for one in three names. It is for long rows of operations, each of which
+// another case checks in every run.
+func (w *world) sometimes(name string) *fixture.Fixture {
+	if sample.Full() || sample.OneIn(3, name) {
+		return &w.Fixture
+	}
+	return w.SetUp()
+}
 
 // await repeats zkctl until its result is as wanted.
 func (w *world) await(t *testing.T, what string, wanted func(fixture.Result) bool, args ...string) (r fixture.Result) {
@@ -214,25 +235,11 @@ func (s inventorySpec) text(hosts []*testbed.Host) string {
 	return b.String()
 }
 
-// bare removes everything that zkctl installs from the hosts, without using
-// zkctl.
-func (w *world) bare(t *testing.T) {
-	t.Helper()
-	w.Wipe(t, w.Servers...)
-}
-
-// installed makes sure that the hosts run a healthy ensemble, and returns its
-// inventory.
-func (w *world) installed(t *testing.T) string {
-	t.Helper()
-	return w.installedWith(t, inventorySpec{})
-}
-
-// installedWith is installed for another inventory.
-func (w *world) installedWith(t *testing.T, spec inventorySpec) string {
+// install sets a case up with a healthy ensemble, and returns its inventory.
+func (w *world) install(t *testing.T, spec inventorySpec) string {
 	t.Helper()
 	inv := w.inventory(t, spec)
-	w.OK(t, "install", "-i", inv, "--yes")
+	w.SetUp().OK(t, "install", "-i", inv, "--yes")
 	w.Healthy(t, inv)
 	return inv
 }
