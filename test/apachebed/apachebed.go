@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -81,12 +82,18 @@ type Bed struct {
 func Start(t *testing.T, o Options) *Bed {
 	t.Helper()
 	o.check(t)
-	flavour := testbed.Systemd
-	if o.Plain {
-		flavour = testbed.Plain
-	}
-	f := fixture.Boot(t, testbed.Options{Hosts: o.servers() + o.Empty + 1, Flavour: flavour, NoSync: true, Share: o.Share})
-	return start(t, f.WithOperator(t).Case(t), o)
+	return start(t, fixture.Boot(t, o.hosts()).WithOperator(t).Case(t), o)
+}
+
+// Prepared is [Start] for a copy of the hosts that setUp has left, as in [fixture.Prepared]. The copy has no KDC, and nothing
+// in the shared directory.
+func Prepared(t *testing.T, key string, o Options, setUp func(*Bed)) *Bed {
+	t.Helper()
+	o.check(t)
+	f := fixture.Prepared(t, fmt.Sprint(key, o), o.hosts(), func(f *fixture.Fixture) { setUp(start(t, f.WithOperator(t), o)) })
+	b := newBed(f.WithOperator(t).Case(t), o)
+	b.WaitServing(t)
+	return b
 }
 
 // Install is like [Start], but uses the first hosts of a testbed that the caller has booted and will close. The operator works
@@ -98,6 +105,14 @@ func Install(t *testing.T, tb *testbed.Testbed, o Options) *Bed {
 }
 
 func (o Options) servers() int { return cmp.Or(o.Servers, 3) }
+
+func (o Options) hosts() testbed.Options {
+	flavour := testbed.Systemd
+	if o.Plain {
+		flavour = testbed.Plain
+	}
+	return testbed.Options{Hosts: o.servers() + o.Empty + 1, Flavour: flavour, NoSync: true, Share: o.Share}
+}
 
 func (o Options) check(t *testing.T) {
 	t.Helper()
@@ -111,9 +126,7 @@ func (o Options) check(t *testing.T) {
 	}
 }
 
-// start installs the servers and waits until they serve.
-func start(t *testing.T, f *fixture.Fixture, o Options) *Bed {
-	t.Helper()
+func newBed(f *fixture.Fixture, o Options) *Bed {
 	b := &Bed{Fixture: f, Site: sites()[o.Layout], options: o}
 	b.Servers = slices.Clip(f.Hosts()[:o.servers()])
 	if o.Plain {
@@ -122,6 +135,13 @@ func start(t *testing.T, f *fixture.Fixture, o Options) *Bed {
 	if o.SASL {
 		b.SASL = &client.SASL{User: SASLUser, Password: SASLPassword}
 	}
+	return b
+}
+
+// start installs the servers and waits until they serve.
+func start(t *testing.T, f *fixture.Fixture, o Options) *Bed {
+	t.Helper()
+	b := newBed(f, o)
 	if o.Kerberos {
 		b.startKerberos(t)
 	}

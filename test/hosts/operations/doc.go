@@ -11,19 +11,17 @@
 //   - every server has every acknowledged write;
 //   - there were no more elections than the operation and the fault need.
 //
-// The migrations begin with the servers of test/apachebed. They have two more
+// The migrations begin with the servers of test/apachebed. They have three more
 // faults, and each host must run one server in the end.
 //
-// TestLateChange holds a change back in the network until its run has ended.
+// Each case boots its own copy of installed hosts. With the tier all, each
+// operation meets one of the five common faults, and each of these hits at least
+// six operations. Five seeds in a row have all pairs. The seed also chooses the
+// init system, unless -operations.init does. To run all pairs, or one:
 //
-// Each case has its own hosts. One of them always runs. To run all operations
-// with all faults, or some of them:
-//
-//	make operations
-//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/operations -run 'TestOperations/remove_the_leader'
-//	ZKCTL_TEST_TIER=all go test -v ./test/hosts/operations -run 'TestOperations/upgrade/a_host_dies' -operations.seed 7
-//
-// With -operations.init systemd, systemd runs the servers.
+//	export ZKCTL_TEST_TIER=all ZKCTL_TEST_FULL=1
+//	go test -timeout 0 ./test/hosts/operations
+//	ZKCTL_TEST_SEED=7 go test -v ./test/hosts/operations -run 'TestOperations/upgrade/a_host_dies'
 //
 // To read the code, start with table_test.go, then operations_test.go,
 // faults_test.go and migrate_test.go.

@@ -2,10 +2,14 @@ package operations
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strconv"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -41,6 +45,39 @@ func (op operation) faults() []fault {
 	return all
 }
 
+// meets reports whether one of its faults hits an operation with this seed. The common faults are dealt out to all operations
+// in turn, and each seed begins with the next one. The others always hit.
+func (op operation) meets(f fault) bool {
+	i := slices.IndexFunc(allOperations(), func(other operation) bool { return other.name == op.name })
+	common := faults()
+	return f.strike != nil || f.name == common[(i+sample.Turn("faults", len(common)))%len(common)].name
+}
+
+func TestRotation(t *testing.T) {
+	met := make(map[[2]string]bool)
+	for seed := range len(faults()) { // the next seed is like the first
+		t.Setenv(sample.SeedVariable, strconv.Itoa(seed))
+		for _, f := range faults() {
+			ops := lists.Filter(allOperations(), func(op operation) bool { return op.meets(f) })
+			if len(ops) < 6 {
+				t.Errorf("seed %d: %q hits %d operations, want at least 6", seed, f.name, len(ops))
+			}
+			for _, op := range ops {
+				met[[2]string{op.name, f.name}] = true
+			}
+		}
+		for _, op := range allOperations() {
+			if n := len(lists.Filter(faults(), op.meets)); n != 1 {
+				t.Errorf("seed %d: %d common faults hit %q, want 1", seed, n, op.name)
+			}
+		}
+	}
+	if want := len(allOperations()) * len(faults()); len(met) != want {
+		t.Errorf("the seeds have %d of %d pairs of an operation and a fault", len(met), want)
+	}
+}
+
+// faults returns the faults that are common to all operations.
 func faults() []fault {
 	return []fault{
 		{name: operatorDies, begin: func(t *testing.T, f *fixture.Fixture, _ *testbed.Host) { harness.Must(t, f.Operator.Kill(t.Context())) }},

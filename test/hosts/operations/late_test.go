@@ -38,7 +38,8 @@ func TestLateChange(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sample.Case(t, name == "builtin")
-			f := boot(t, 1)
+			t.Parallel()
+			f := fixture.Boot(t, hostsFor(1, testbed.Plain)).WithOperator(t).Case(t)
 			h := f.Servers[0]
 			f.Write(t, inventory, members{voters: []int{1}}.text(f))
 			harness.Exec(t, h, holdAfterDataDir)

@@ -17,6 +17,7 @@ import (
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/internal/fixture"
+	"github.com/zkctl/zkctl/test/sample"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
@@ -33,13 +34,12 @@ const (
 
 // migrations returns the operations that begin with Apache ZooKeeper.
 func migrations() []operation {
-	migrate := func(t *testing.T, s *scene) { s.Expect(t, 0, line(forward)) }
 	return []operation{
 		{name: "migrate", run: always(forward), engine: own, elects: 1},
 		{name: "migrate and give up", run: always(forward), instead: back, engine: apache, elects: 2},
-		{name: "go back", prepare: migrate, run: always(back), engine: apache, elects: 1},
-		{name: "go back and give up", prepare: migrate, run: always(back), instead: forward, engine: own, elects: 2},
-		{name: "finish the migration", prepare: migrate, run: always(finish), after: finished, engine: own, elects: 3}, // the stages of the password
+		{name: "go back", migrated: true, run: always(back), engine: apache, elects: 1},
+		{name: "go back and give up", migrated: true, run: always(back), instead: forward, engine: own, elects: 2},
+		{name: "finish the migration", migrated: true, run: always(finish), after: finished, engine: own, elects: 3}, // the stages of the password
 	}
 }
 
@@ -62,20 +62,26 @@ func engines(command string) (from, to string) {
 	return apache, own
 }
 
-// adopt boots hosts with three servers of Apache ZooKeeper, and adopts them.
-func (s *scene) adopt(t *testing.T, r *rand.Rand) {
+// adopt boots a copy of hosts with three servers of Apache ZooKeeper that are adopted, or already migrated.
+func (s *scene) adopt(t *testing.T) {
 	t.Helper()
+	key := fmt.Sprint("migrated: ", s.migrated)
 	layouts := []apachebed.Layout{apachebed.Tarball34, apachebed.Debian}
-	plain := testbed.Flavour(*boots) == testbed.Plain
-	if !plain {
+	if testbed.Flavour(*boots) != testbed.Plain {
 		layouts = append(layouts, apachebed.Kafka39)
 	}
-	layout := layouts[r.IntN(len(layouts))]
-	t.Logf("the layout is %s", layout)
 	timing := []string{"tickTime=1000", "initLimit=20", "syncLimit=5"} // members.text has the reason
-	b := apachebed.Start(t, apachebed.Options{Layout: layout, Plain: plain, ByAddress: true, Config: timing})
+	o := apachebed.Options{Layout: layouts[sample.Turn(key, len(layouts))], ByAddress: true, Config: timing}
+	o.Plain = o.Layout != apachebed.Kafka39 && flavour(s.migrated) == testbed.Plain
+	t.Logf("the layout is %s; without systemd: %v", o.Layout, o.Plain)
+	b := apachebed.Prepared(t, key, o, func(b *apachebed.Bed) {
+		b.Fill(t, 20, 10, b.Servers...)
+		b.Write(t, inventory, b.OK(t, "adopt", b.Servers[0].Addr.String()).Stdout+"\nssh: {user: root}\n")
+		if s.migrated {
+			b.Expect(t, 0, line(forward))
+		}
+	})
 	s.Fixture, s.site = b.Fixture, b.Site
-	s.Write(t, inventory, s.OK(t, "adopt", s.Servers[0].Addr.String()).Stdout+"\nssh: {user: root}\n")
 }
 
 // running returns the engine of each server that runs on a host.

@@ -30,12 +30,12 @@ const (
 	inventory = "/root/hosts.yaml"
 )
 
-var (
-	seed  = flag.Uint64("operations.seed", 0, "chooses the moment of each fault and the host that it hits; 0 is 1 for the fixed case, and the sample's seed for the others")
-	boots = flag.String("operations.init", string(testbed.Plain), "what boots the hosts: plain (who ends a server starts it again), or systemd (it does so by itself)")
-)
+var boots = flag.String("operations.init", "", "what boots the hosts, instead of the seed's choice: plain (who ends a server starts it again), or systemd (it does so by itself)")
 
-func TestMain(m *testing.M) { os.Exit(ensemble.Main(m)) }
+func TestMain(m *testing.M) {
+	_ = flag.Set("test.parallel", "4") // the cases wait for timeouts; the command line is parsed later, and wins
+	os.Exit(ensemble.Main(m))
+}
 
 func TestOperations(t *testing.T) { interruptEach(t, operations()) }
 func TestReconfigs(t *testing.T)  { interruptEach(t, reconfigs()) }
@@ -55,6 +55,10 @@ func interruptEach(t *testing.T, ops []operation) {
 					} else {
 						sample.Case(t, f.name == op.usual)
 					}
+					if sample.All() && !sample.Full() && !op.meets(f) {
+						t.Skip("it has its turn with another seed: set " + sample.FullVariable + "=1")
+					}
+					t.Parallel()
 					play(t, op, f)
 				})
 			}
@@ -62,10 +66,30 @@ func interruptEach(t *testing.T, ops []operation) {
 	}
 }
 
-// boot boots hosts for some servers, and the operator's machine, which can lose power as well.
-func boot(t *testing.T, servers int) *fixture.Fixture {
+// flavour returns what boots the hosts of one half of the cases, or of the other. The halves swap with each seed.
+func flavour(half bool) testbed.Flavour {
+	turn := testbed.Plain
+	if sample.All() && half == (sample.Turn("init", 2) == 0) {
+		turn = testbed.Systemd
+	}
+	return cmp.Or(testbed.Flavour(*boots), turn)
+}
+
+// hostsFor describes hosts for some servers, and the operator's machine, which can lose power as well.
+func hostsFor(servers int, init testbed.Flavour) testbed.Options {
+	return testbed.Options{Hosts: servers + 1, Flavour: init, NoSync: true}
+}
+
+// installed boots a copy of hosts for some servers, on which an inventory is installed.
+func installed(t *testing.T, servers int, m members) *fixture.Fixture {
 	t.Helper()
-	return fixture.Boot(t, testbed.Options{Hosts: servers + 1, Flavour: testbed.Flavour(*boots)}).WithOperator(t).Case(t)
+	o := hostsFor(servers, flavour(m.steady))
+	t.Logf("the init is %s", o.Flavour)
+	return fixture.Prepared(t, fmt.Sprint(m), o, func(f *fixture.Fixture) {
+		f.WithOperator(t).Write(t, inventory, m.text(f))
+		harness.Exec(t, f.Operator, "mkdir /root/backups")
+		f.Expect(t, 0, line("install --yes"))
+	}).WithOperator(t).Case(t)
 }
 
 // line returns the line for a command with the inventory.
@@ -134,7 +158,6 @@ type scene struct {
 	*fixture.Fixture
 	operation
 	seed             uint64
-	steady           bool               // see [members]
 	site             apachebed.Site     // of the servers of Apache ZooKeeper, if there are any
 	leader, follower string             // before the operation
 	victim           *testbed.Host      // the host for the fault; may be nil
@@ -144,26 +167,21 @@ type scene struct {
 
 // play starts an operation, lets a fault interrupt it, and repeats it.
 func play(t *testing.T, op operation, f fault) {
-	s := &scene{operation: op, seed: cmp.Or(*seed, sample.Seed()), steady: f.elections == 0}
-	if f.name == op.usual {
-		s.seed = cmp.Or(*seed, 1)
-	}
-	t.Logf("-operations.seed %d", s.seed)
+	s := &scene{operation: op, seed: sample.Or(1, sample.Seed())}
+	s.from.steady = f.elections == 0
+	t.Logf("%s=%d", sample.SeedVariable, sample.Seed())
 	if op.engine != "" {
-		s.adopt(t, s.random(f.name+op.name))
+		s.adopt(t)
 	} else {
-		s.Fixture = boot(t, op.hosts())
-		// Any change of the file makes it another program for an upgrade.
-		harness.Exec(t, s.Operator, "mkdir /root/backups && cp $1 $2 && echo next >>$2", s.Program, next)
-		s.write(t, op.from)
-		s.Expect(t, 0, line("install --yes"))
+		s.Fixture = installed(t, op.hosts(), s.from)
 	}
 	t.Cleanup(func() { harness.Repair(t, s.Testbed) }) // a host that is off has no logs to show
 	if op.secures {
 		s.Login = "writer:of-writer"
 	}
-	s.writer = s.StartWriter(t)
 	now := s.Healthy(t, inventory)
+	// The fixture adds a faster writer during each command.
+	s.writer = hostclient.StartWriter(t, hostclient.Options{Client: s.ClientConfig(), Root: "/writer", Pause: 30 * time.Millisecond})
 	for _, v := range now.Servers {
 		if s.leader = now.Leader; v.Name != s.leader {
 			s.follower = v.Name
@@ -171,8 +189,9 @@ func play(t *testing.T, op operation, f fault) {
 	}
 	if op.prepare != nil {
 		op.prepare(t, s)
+		now = s.Status(t, inventory)
 	}
-	before := s.Status(t, inventory).Epoch()
+	before := now.Epoch()
 	if op.to != nil {
 		s.write(t, op.to(s))
 	}
@@ -210,7 +229,7 @@ func (s *scene) random(purpose string) *rand.Rand {
 // write writes the inventory on the operator's machine.
 func (s *scene) write(t *testing.T, m members) {
 	t.Helper()
-	m.steady = s.steady
+	m.steady = s.from.steady
 	s.Write(t, inventory, m.text(s.Fixture))
 }
 
@@ -338,20 +357,17 @@ func (s *scene) interrupt(t *testing.T, command string, f fault, r *rand.Rand) {
 		s.interruptTurns(t, command, f, r)
 		return
 	}
+	run := s.start(t, command)
 	phases, n, most := "apply|start|copy", 3, time.Second
 	if verb, _, _ := strings.Cut(command, " "); verb == "backup" || verb == "reconfig" {
 		phases = "connect"
 	} else {
-		m := changes.FindStringSubmatch(s.Expect(t, 0, line(command+" --dry-run")).All())
-		if m == nil {
-			t.Fatalf("%s has no plan", command)
-		}
-		n, _ = strconv.Atoi(m[1])
+		run.Until(t, "its plan", func() bool { return changes.MatchString(run.Text()) })
+		n, _ = strconv.Atoi(changes.FindStringSubmatch(run.Text())[1])
 		n, most = n-s.silent, 200*time.Millisecond
 	}
 	after, delay := 1+r.IntN(max(n-1, 1)), time.Duration(r.Int64N(int64(most))).Round(time.Millisecond)
 	victim := s.Servers[r.IntN(len(s.Servers))]
-	run := s.start(t, command)
 	step := regexp.MustCompile(`(?m)^(?:` + phases + `) .*\n`)
 	run.Until(t, fmt.Sprintf("step %d of %d", after, n), func() bool {
 		steps := step.FindAllString(run.Text(), -1)

@@ -21,23 +21,27 @@ import (
 func TestFirstVersion(t *testing.T) {
 	testutil.Long(t, "boots hosts")
 	t.Parallel()
-	for _, commit := range ensemble.Releases() {
+	older := len(ensemble.Releases()) - 1
+	for i, commit := range ensemble.Releases() {
 		t.Run(commit, func(t *testing.T) {
 			sample.Long(t) // for each commit, test/released reads the files of all releases, and test/server/restart runs the last one
+			if i < older {
+				sample.Rotate(t, i, older)
+			}
 			t.Parallel()
-			upgradeFrom(t, commit)
+			upgradeFrom(t, commit, flavour(i < older))
 		})
 	}
 }
 
-func upgradeFrom(t *testing.T, commit string) {
+func upgradeFrom(t *testing.T, commit string, init testbed.Flavour) {
 	bin := ensemble.Released(t, commit)
-	f := boot(t, 3)
+	f := fixture.Boot(t, hostsFor(3, init)).WithOperator(t).Case(t)
 	old := *f
 	old.Program = "/root/zkctl-" + commit
 	harness.CopyIn(t, f.Operator, bin, old.Program, "755")
 	f.Write(t, inventory, members{voters: []int{1, 2, 3}, early: slices.Contains(ensemble.Releases()[:2], commit)}.text(f))
-	old.Expect(t, 0, line("install --yes"))
+	old.SetUp().Expect(t, 0, line("install --yes"))
 	runs(t, &old)
 	epoch := f.Healthy(t, inventory).Epoch()
 	writer := f.StartWriter(t) // what one version has written, all later ones must keep

@@ -5,24 +5,28 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/test/harness"
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
 // An operation changes an ensemble.
 type operation struct {
-	name    string
-	from    members
-	to      func(*scene) members     // the inventory for the commands; nil if it is the same
-	prepare func(*testing.T, *scene) // may be nil
-	run     func(*scene) []string    // commands without -i, one after the other
-	after   func(*testing.T, *scene) // may be nil
-	silent  int                      // how many changes of its plan are reported only as a part of a restart
-	elects  int64                    // how many new leaders the operation needs
-	secures bool                     // clients need a login afterwards
-	usual   string                   // the fault with which it always runs; "" if there is none
-	engine  string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
-	instead string                   // the command that follows the interruption; "" if it is the same one
+	name     string
+	from     members
+	to       func(*scene) members     // the inventory for the commands; nil if it is the same
+	prepare  func(*testing.T, *scene) // may be nil
+	run      func(*scene) []string    // commands without -i, one after the other
+	after    func(*testing.T, *scene) // may be nil
+	silent   int                      // how many changes of its plan are reported only as a part of a restart
+	elects   int64                    // how many new leaders the operation needs
+	secures  bool                     // clients need a login afterwards
+	usual    string                   // the fault with which it always runs; "" if there is none
+	engine   string                   // of all servers after a migration; "" for an operation that does not begin with Apache ZooKeeper
+	migrated bool                     // it begins after a migration
+	instead  string                   // the command that follows the interruption; "" if it is the same one
 }
+
+func allOperations() []operation { return slices.Concat(operations(), reconfigs(), migrations()) }
 
 func to(m members) func(*scene) members { return func(*scene) members { return m } }
 
@@ -82,7 +86,7 @@ func operations() []operation {
 		{name: "replace", from: members{voters: three}, prepare: loseDisk, run: follower("replace", "")},
 		{name: "rename a follower", from: members{voters: three}, run: follower("rename", " other"), silent: 5},
 		{name: "rename the leader", from: members{voters: three}, run: leader("rename", " other"), silent: 5, elects: 1},
-		{name: "upgrade", from: members{voters: three}, run: always("upgrade --yes --binary " + next), elects: 1},
+		{name: "upgrade", from: members{voters: three}, prepare: makeNext, run: always("upgrade --yes --binary " + next), elects: 1},
 		{name: "rollback", from: members{voters: three}, prepare: upgrade, run: always("rollback --yes"), elects: 1},
 		{name: "backup", from: members{voters: three}, run: always("backup --to /root/backups"), after: verifyBackups},
 		// The second run restores the backup again, also if the first one had started the servers. Each run stops all servers;
@@ -120,14 +124,20 @@ func loseDisk(t *testing.T, s *scene) {
 	s.Wipe(t, s.Named(t, s.follower))
 }
 
+// makeNext changes a copy of the program, which makes it another one for an upgrade.
+func makeNext(t *testing.T, s *scene) {
+	harness.Exec(t, s.Operator, "cp $1 $2 && echo next >>$2", s.Program, next)
+}
+
 func upgrade(t *testing.T, s *scene) {
-	s.Expect(t, 0, line("upgrade --yes --binary "+next))
+	makeNext(t, s)
+	s.SetUp().Expect(t, 0, line("upgrade --yes --binary "+next))
 }
 
 // backUp makes a backup, which has all writes that were acknowledged before.
 func backUp(t *testing.T, s *scene) {
 	s.gone[0] = len(s.writer.Acked())
-	s.Expect(t, 0, line("backup --to /root/backups"))
+	s.SetUp().Expect(t, 0, line("backup --to /root/backups"))
 	s.writer.Progress(t)
 }
 

@@ -23,15 +23,15 @@ END`
 func TestUnlistedLeader(t *testing.T) {
 	sample.Long(t)
 	t.Parallel()
-	s := &scene{operation: operation{from: members{voters: []int{1, 2, 3, 4, 5}}, to: to(members{voters: []int{1, 2, 5}})}, Fixture: boot(t, 5)}
-	s.write(t, s.from)
-	s.Expect(t, 0, line("install --yes"))
-	s.Expect(t, 0, line("leader move h5 --yes"))
+	s := &scene{operation: operation{from: members{voters: []int{1, 2, 3, 4, 5}}, to: to(members{voters: []int{1, 2, 5}})}}
+	s.Fixture = installed(t, 5, s.from)
+	s.Healthy(t, inventory)
+	s.SetUp().Expect(t, 0, line("leader move h5 --yes"))
 	s.write(t, s.to(s))
 	harness.Exec(t, s.Named(t, "h5"), failConfigOnce)
 	s.Expect(t, 1, line("install --yes"), "restart server h2", "h5: its former files were put back")
 	s.write(t, s.from)
-	s.Expect(t, 0, line("leader move h4 --yes"))
+	s.SetUp().Expect(t, 0, line("leader move h4 --yes"))
 	s.write(t, s.to(s))
 	s.removeUnlisted(t, s.Expect(t, 1, line("install --yes"), "seems to lead the ensemble").All())
 	if n := len(s.Healthy(t, inventory).Servers); n != 3 {
