@@ -11,12 +11,12 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// TestHealth has the cases in which an ensemble serves, and must not be taken for sound. test/hosts/faults has many more.
+// TestHealth has the cases in which an ensemble serves, and must not be taken for sound. test/hosts/findings has many more.
 func TestHealth(t *testing.T) {
 	t.Parallel()
 	play(t, testbed.Systemd, scene{"own operations", ownOperations, installed}, scene{"overdue purge", overduePurge, installed})
-	play(t, testbed.Plain,
-		scene{"closed quorum ports", closedQuorumPorts, 3}, scene{"no sudo", unexaminedHost, installed}, scene{"removed host", removedHostBoots, 3})
+	play(t, testbed.Plain, scene{"closed quorum ports", closedQuorumPorts, 3}, scene{"removed host", removedHostBoots, 3},
+		scene{"no sudo", unexaminedHost, installed}, scene{"largest file", largestFile, 1})
 }
 
 // finds waits until the first finding of doctor has a code, and returns its output as text.
@@ -67,6 +67,12 @@ printf '{"time":"%s","kind":"purge","text":"removed 2 old files"}\n' "$(date -u 
 	says(t, w.finds(t, inv, "purge-not-running"), "overdue", "It last ran on ", "3d00h ago")
 	w.OK(t, "purge", "-i", inv)
 	w.OK(t, "doctor", "-i", inv)
+}
+
+func largestFile(t *testing.T, w *world) {
+	inv := w.install(t, inventorySpec{})
+	must(t, w.Servers[0].FillDisk(t.Context(), "/var/lib"))
+	w.awaitText(t, "/var/lib/.testbed-fill (", "doctor", "-i", inv, "-o", "json")
 }
 
 func unexaminedHost(t *testing.T, w *world) {

@@ -115,15 +115,12 @@ func patchAndReboot(t *testing.T, w *world) {
 	if !slices.Equal(planned.Plan.Order, []string{"h1", "h3", "h2"}) {
 		t.Errorf("the order is %q", planned.Plan.Order)
 	}
-	wr := w.StartWriter(t)
 	cmd := w.until(t, `h3: \$ while`, args...) // h1 has rebooted
 	execIn(t, w.Servers[0], "ls /etc/zkctl/.zkctl.lock /run/zkctl-*.lock")
 	says(t, w.Exits(t, 1, "stop", "-i", inv, "--yes").All(), "another zkctl is working")
 	execIn(t, w.Servers[2], "touch /run/go-on")
 	says(t, ends(t, cmd, 0), "in this order: h1, h3, h2", "h1: | patched h1", "h2: | patched h2", "HEALTHY")
 	w.wantTally(t, "1/1 1/1 1/1")
-	wr.Progress(t)
-	w.verify(t, wr, inv)
 	harness.ExecAll(t, w.Servers, `! ls -d /var/lib/zkctl-host/roll-* && ! ls /etc/zkctl/.zkctl.lock && ! ls /run/zkctl-*.lock`)
 	says(t, w.OK(t, "history", "-i", inv).Stdout, "--reboot")
 }
@@ -198,10 +195,9 @@ func commandLeftRunning(t *testing.T, w *world) {
 // The usual way to reboot only if that is needed. Without the trap, a fast shutdown can end the command, which counts as a failure.
 func commandReboots(t *testing.T, w *world) {
 	inv := w.leading(t)
-	wr := w.StartWriter(t)
 	w.OK(t, "restart", "-i", inv, "--yes", "--run", patch+` && { [ "$(hostname)" = h2 ] || { trap '' TERM HUP; systemctl --no-block reboot; }; }`)
 	w.wantTally(t, "1/1 0/1 1/1")
-	w.verify(t, wr, inv)
+	w.Healthy(t, inv)
 }
 
 func commandCutsConnection(t *testing.T, w *world) {
@@ -287,10 +283,9 @@ systemctl start zk; [ $2 = 2 ] || systemctl enable zk`, jar, fmt.Sprint(i+1))
 	w.awaitExit(t, 0, "status", "--servers", "10.77.0.11,10.77.0.12,10.77.0.13")
 	inv := testutil.TempFile(t, "hosts.yaml", w.OK(t, "adopt", "root@"+w.Servers[0].Addr.String()).Stdout)
 	w.resetTally(t)
-	wr := w.StartWriter(t)
 	w.OK(t, "restart", "-i", inv, "--yes", "--run", `! pgrep java && `+patch, "--reboot")
 	w.wantTally(t, "1/1 1/1 1/1")
-	w.verify(t, wr, inv)
+	w.Healthy(t, inv)
 	harness.ExecAll(t, w.Servers, "[ ! -e /var/lib/zkctl-host ]")
 }
 

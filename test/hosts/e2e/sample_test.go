@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -27,14 +26,15 @@ func sampled(t *testing.T) {
 	} else {
 		sample.Case(t, slices.ContainsFunc(always, includes))
 	}
+	isLast := func(name string) bool { return strings.HasSuffix("/"+t.Name(), "/"+name) }
 	for _, group := range alternatives() {
-		if i := slices.Index(group, path.Base(t.Name())); i >= 0 && !sample.Full() && i != turn(group[0], len(group)) {
+		if i := slices.IndexFunc(group, isLast); i >= 0 && !sample.Full() && i != turn(group[0], len(group)) {
 			t.Skip("it has its turn with another seed: set " + sample.FullVariable + "=1")
 		}
 	}
 }
 
-// alternatives returns groups of expensive cases, by the last part of their names. A run has one case of each group.
+// alternatives returns groups of expensive cases, by the ends of their names. A run has one case of each group.
 func alternatives() [][]string {
 	return [][]string{
 		{"TestSecureRunningEnsemble", "TestManagedTLS"},
@@ -46,6 +46,9 @@ func alternatives() [][]string {
 		{"restore_on_rebuilt_hosts", "two_of_five"},
 		{"change_hosts", "change_members"},
 		{"keep_server_ids", "shared_machine"},
+		{"TestGivenUpServersStop/plain", "TestGivenUpServersStop/TLS_and_logins", "TestGivenUpServersStop/not_standalone"},
+		{"TestHostsReturnWithReconfig/standalone", "TestHostsReturnWithReconfig/leader"},
+		{"TestSecondOperator/want", "TestSecondOperator/need"},
 		{"killed_after_turns", "killed_during_turns", "interrupted_after_turns", "interrupted_during_turns"},
 		{"voter_dies_before_the_stop", "voter_dies_during_the_reboot"},
 		{"voter_dies_after_the_stop", "voter_dies_during_the_start"},
