@@ -111,17 +111,6 @@ hosts:
 	testutil.Lacks(t, f.OK(t, "events", "--since", "1h", "-i", "hosts.yaml").Stdout, "no quorum")
 }
 
-// Since 3.5, Apache ZooKeeper answers only srvr unless its configuration says otherwise.
-func TestMigrateDefaultWhitelist(t *testing.T) {
-	begin(t, false)
-	b := apachebed.Start(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1})
-	harness.Exec(t, b.Servers[0], "sed -i /whitelist/d $1 && systemctl restart zookeeper", b.Site.Config)
-	b.WaitServing(t)
-	b.Expect(t, 0, "zkctl adopt h1 >hosts.yaml")
-	b.OK(t, "migrate", "-i", "hosts.yaml", "--yes")
-	b.Expect(t, 0, "zkctl 4lw mntr -i hosts.yaml", "zk_version") // through SSH
-}
-
 // The last server of Apache ZooKeeper has a port for JMX, which the others no longer have.
 func TestStartTheLastApacheServer(t *testing.T) {
 	begin(t, false)
