@@ -13,8 +13,8 @@ import (
 func sampled(t *testing.T) {
 	t.Helper()
 	always := []string{
-		"TestPlain/install", "TestPlain/status", "TestPlain/undo", "TestSystemd/install", "TestDocumentation",
-		"TestLocalDemo", "TestInventoryFaults", "TestInventorySources",
+		"TestPlain/install", "TestPlain/status", "TestPlain/undo", "TestSystemd/install",
+		"TestDocumentation/README", "TestDocumentation/install_page", "TestLocalDemo", "TestInventoryFaults", "TestInventorySources",
 	}
 	long := []string{
 		"TestHealth/own_operations", "TestNetworks/ufw", "TestSSHAlone", "TestOpenSSH", "TestOpenSSHAlone", "TestPlanOnSlowLink",
@@ -35,23 +35,36 @@ func sampled(t *testing.T) {
 }
 
 // alternatives returns groups of expensive cases, by the ends of their names. A run has one case of each group.
+// The case for a bug that only real hosts can show belongs in none.
 func alternatives() [][]string {
 	return [][]string{
+		{"TestSSHAlone", "own_operations", "TestOpenSSH"},
 		{"TestSecureRunningEnsemble", "TestManagedTLS"},
-		{"own_operations", "TestOpenSSH", "TestMaintenanceOfApache"},
 		{"busybox_beside_bash", "uutils_beside_GNU", "sudo-rs_with_a_password"},
-		{"outdated_inventory", "disks_not_mounted"},
 		{"hung", "hung_without_systemd"},
+		{"outdated_inventory", "disks_not_mounted"},
+		{"wrong_address", "TestSecondOperatorReplacesMachine"},
 		{"default_settings", "secure_settings"},
 		{"restore_on_rebuilt_hosts", "two_of_five"},
+		{"one_of_three", "observer"},
+		{"preferred_leader", "balance"},
+
 		{"change_hosts", "change_members"},
-		{"keep_server_ids", "shared_machine"},
+		{"keep_server_ids", "shared_machine", "TestMaintenanceOfApache"},
+		{"upgrade", "uninstall"},
+		{"rolling_change", "move_the_leader"},
+		{"clients_shut_out", "move_data"},
+		{"backup", "emptied_server"},
+		{"disk_full", "interrupted_install", "power_cut_during_install"},
+
+		{"killed_after_turns", "killed_during_turns", "interrupted_after_turns", "interrupted_during_turns"},
+		{"voter_dies_before_the_stop", "voter_dies_after_the_stop", "voter_dies_during_the_command", "voter_dies_during_the_reboot", "voter_dies_during_the_start"},
+		{"failed_command", "host_does_not_return"},
+		{"command_hangs", "command_left_running"},
+
 		{"TestGivenUpServersStop/plain", "TestGivenUpServersStop/TLS_and_logins", "TestGivenUpServersStop/not_standalone"},
 		{"TestHostsReturnWithReconfig/standalone", "TestHostsReturnWithReconfig/leader"},
 		{"TestSecondOperator/want", "TestSecondOperator/need"},
-		{"killed_after_turns", "killed_during_turns", "interrupted_after_turns", "interrupted_during_turns"},
-		{"voter_dies_before_the_stop", "voter_dies_during_the_reboot"},
-		{"voter_dies_after_the_stop", "voter_dies_during_the_start"},
 	}
 }
 
