@@ -5,7 +5,7 @@ set -u
 packages=(
   # end to end: hosts in network namespaces with sshd, systemd and cron
   iproute2 openssh-server openssh-client sudo systemd systemd-container cron util-linux e2fsprogs iputils-ping procps
-  dbus-daemon:dbus libpam-systemd nftables
+  dbus-daemon:dbus libpam-systemd nftables mmdebstrap
   # real clients and Apache ZooKeeper beside ours
   javac:default-jdk-headless zookeeper libzookeeper-java python3-kazoo python3-pure-sasl libzookeeper-mt-dev gcc:gcc libc6-dev
   libcurator-recipes-java libcurator-discovery-java

@@ -29,18 +29,20 @@ func Must(t testing.TB, err error) {
 	testutil.Must(t, err)
 }
 
-// Boot boots hosts, and removes them when the test ends.
+// Boot boots hosts, and removes them when the test ends. Their system follows from the name of the test, unless the options
+// have one: see [testbed.Options.SystemFor].
 func Boot(t *testing.T, o testbed.Options) *testbed.Testbed {
 	t.Helper()
 	testbed.Need(t)
 	if o.Dir == "" {
 		o.Dir = t.TempDir()
 	}
+	o.System = o.SystemFor(t.Name())
 	began := time.Now()
 	tb, err := testbed.New(t.Context(), o)
 	Must(t, err)
 	t.Cleanup(func() { Must(t, tb.Close()) })
-	t.Logf("%d hosts booted in %v", o.Hosts-o.Spare, time.Since(began).Round(time.Millisecond))
+	t.Logf("%d hosts with %s=%s booted in %v", o.Hosts-o.Spare, testbed.SystemVariable, o.System, time.Since(began).Round(time.Millisecond))
 	return tb
 }
 

@@ -37,10 +37,10 @@ func (tb *Testbed) makeGoldenDisk(ctx context.Context) error {
 		if err := d.mountImage(ctx); err != nil {
 			return err
 		}
-		if err := hide(d.upper(), tb.opts.Flavour); err != nil {
+		if err := (layers{tb.lower, d.upper()}).hide(tb.opts.Flavour); err != nil {
 			return err
 		}
-		if err := d.mountOverlay(false); err != nil {
+		if err := d.mountOverlay(tb.lower, false); err != nil {
 			return err
 		}
 		if err := fill(ctx, d.root(), tb.opts.Flavour, tb.key.public); err != nil || tb.opts.Prepare == "" {
@@ -77,11 +77,11 @@ func (d disk) mountImage(ctx context.Context) error {
 	return nil
 }
 
-// mountOverlay mounts the machine's own files with the host's changes on top of
+// mountOverlay mounts the files of a system with the host's changes on top of
 // them.
-func (d disk) mountOverlay(noSync bool) error {
+func (d disk) mountOverlay(lower string, noSync bool) error {
 	work := filepath.Join(d.dir, "disk/work")
-	options := fmt.Sprintf("lowerdir=/,upperdir=%s,workdir=%s", d.upper(), work)
+	options := fmt.Sprintf("lowerdir=%s,upperdir=%s,workdir=%s", lower, d.upper(), work)
 	// A volatile overlay leaves a mark that prevents the next mount.
 	if err := os.RemoveAll(filepath.Join(work, "work")); err != nil {
 		return err
@@ -138,7 +138,7 @@ func (h *Host) runInit(ctx context.Context, ns *netns, group cgroup, console *os
 // initCommand mounts the host's root on the calling thread and prepares its
 // process 1.
 func (h *Host) initCommand(d disk, ns *netns) (*exec.Cmd, error) {
-	if err := d.mountOverlay(h.tb.opts.NoSync); err != nil {
+	if err := d.mountOverlay(h.tb.lower, h.tb.opts.NoSync); err != nil {
 		return nil, err
 	}
 	if !h.personal {

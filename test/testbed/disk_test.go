@@ -9,7 +9,7 @@ import (
 )
 
 func TestCloneEraseAndSave(t *testing.T) {
-	tb := boot(t, Options{Hosts: 2, Spare: 1, NoSync: true, Prepare: "echo prepared >/root/note"})
+	tb := boot(t, Options{Hosts: 2, Spare: 1, NoSync: true, System: Debian13, Prepare: "echo prepared >/root/note"})
 	original, spare := tb.Host(0), tb.Host(1)
 	read := func(h *Host, path string) string {
 		t.Helper()
@@ -34,9 +34,7 @@ func TestCloneEraseAndSave(t *testing.T) {
 			t.Errorf("%s of the clone is %q, want %q", path, got, want)
 		}
 	}
-	if !original.sshAnswers(t.Context()) {
-		t.Error("the original does not answer after it was cloned")
-	}
+	testutil.Run(t, tb.SSH(t.Context(), RootUser, original, "true")) // it is not paused any more
 
 	must(t, spare.Erase(t.Context()))
 	must(t, spare.Boot(t.Context()))
@@ -51,8 +49,8 @@ func TestCloneEraseAndSave(t *testing.T) {
 	saved, err := tb.Save(t.Context(), t.TempDir())
 	must(t, err)
 	again := boot(t, Options{Hosts: 2, Spare: 1, From: saved})
-	out := testutil.Output(t, again.SSH(t.Context(), RootUser, again.Host(0), "cat /root/note /etc/machine-id"))
-	if want := "prepared\nchanged\n" + id; string(out) != want {
+	out := testutil.Output(t, again.SSH(t.Context(), RootUser, again.Host(0), "cat /root/note /etc/machine-id; cut -d. -f1 /etc/debian_version"))
+	if want := "prepared\nchanged\n" + id + "13\n"; string(out) != want {
 		t.Errorf("a host that starts from a saved disk has %q, want %q", out, want)
 	}
 }

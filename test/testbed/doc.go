@@ -6,8 +6,9 @@
 // switch, process, mount, host-name and cgroup namespaces, a disk (an ext4
 // image that can fill up and persists across reboots), a real sshd, cron and
 // sudo. Process 1 is either systemd ([Systemd]) or a small script ([Plain]).
-// Its system files are the machine's own, with an overlay that hides the
-// machine's private files and stores every change on the host's disk.
+// Its system files are the machine's own ([Machine]) or those of [Debian13],
+// with an overlay that hides the machine's private files and stores every
+// change on the host's disk.
 //
 // The controller is a network namespace on the same switch, from which tests
 // connect to the hosts ([Controller.Command], [Controller.Dial]). No packet
@@ -27,8 +28,7 @@
 //
 // All hosts share the machine's kernel. There is one clock, so clock faults
 // need a simulation. There is one page cache, so data that a killed host wrote
-// without fsync survives. Memory and CPU are not limited. Hosts have the same
-// packages as the machine.
+// without fsync survives. Memory and CPU are not limited.
 //
 // To read the code, start with
 //
@@ -36,7 +36,7 @@
 //	host.go       a host's life: boot, kill, pause, run a command
 //	disk.go       a host's disk: read it, erase it, clone it; saved.go all disks
 //	boot.go       from a disk image to process 1
-//	layer.go      what a host's disk hides and adds
+//	layer.go      what a host's disk hides and adds; system.go what is below it
 //	network.go    the switch, cuts; relay.go delay and loss
 //	switch.go     the network alone, for processes of this machine
 //	registry.go   what is left when a process dies

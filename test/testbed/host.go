@@ -7,11 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,7 +64,7 @@ func (h *Host) consolePath() string { return filepath.Join(h.dir, "console.log")
 func (h *Host) cgroup() cgroup      { return cgroup(filepath.Join(h.tb.record.Cgroup, h.Name)) }
 
 // Boot powers the host on with its existing disk, and waits until it has
-// started everything and sshd answers. If the host is already on, Boot only
+// started everything and sshd listens. If the host is already on, Boot only
 // waits.
 func (h *Host) Boot(ctx context.Context) error {
 	h.mu.Lock()
@@ -158,9 +159,8 @@ func (h *Host) cycle(p *powerOn) (again bool, err error) {
 	return h.runInit(p.stop, ns, group, console)
 }
 
-// waitReady waits until process 1 has started everything and sshd answers. It
-// does not wait for sshd if a fault isolates the controller. No process enters
-// the host for these checks.
+// waitReady waits until process 1 has started everything, sshd listens and the
+// link is up, unless it is unplugged. No process enters the host for these checks.
 func (h *Host) waitReady(ctx context.Context, p *powerOn) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.tb.opts.BootTimeout,
 		fmt.Errorf("not ready after %v", h.tb.opts.BootTimeout))
@@ -177,7 +177,7 @@ func (h *Host) waitReady(ctx context.Context, p *powerOn) error {
 		if _, err := os.Stat(fmt.Sprintf("/proc/%d/root/run/booted", pid)); err != nil {
 			return false, nil // not yet
 		}
-		return h.tb.net.isolated(h.index) || h.sshAnswers(ctx), nil
+		return hasSSH(pid) && h.tb.net.connected(ctx, h.index), nil
 	})
 	if err != nil {
 		return fmt.Errorf("boot %s: %w; its console says: %s", h.Name, err, lastLines(h.Logs(), 8))
@@ -185,20 +185,16 @@ func (h *Host) waitReady(ctx context.Context, p *powerOn) error {
 	return nil
 }
 
-// sshAnswers reports whether sshd answers the controller.
-func (h *Host) sshAnswers(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	conn, err := h.tb.ctl.Dial(ctx, "tcp", net.JoinHostPort(h.Addr.String(), "22"))
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	deadline, _ := ctx.Deadline()
-	_ = conn.SetReadDeadline(deadline) // if this fails, so does the read below
-	greeting := make([]byte, 4)
-	_, err = io.ReadFull(conn, greeting)
-	return err == nil && string(greeting) == "SSH-"
+// sshdListens matches the socket of sshd in the tables of /proc/net.
+var sshdListens = regexp.MustCompile(`:0016 0+:0000 0A `)
+
+// hasSSH reports whether sshd listens in the network of a process. It does not connect, because sshd penalises an address
+// whose connections end without a login.
+func hasSSH(pid int) bool {
+	return slices.ContainsFunc([]string{"tcp", "tcp6"}, func(table string) bool {
+		sockets, _ := os.ReadFile(fmt.Sprintf("/proc/%d/net/%s", pid, table)) // the host may just have ended
+		return sshdListens.Match(sockets)
+	})
 }
 
 // Kill cuts the host's power: its link goes down, then all its processes end at

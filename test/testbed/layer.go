@@ -54,47 +54,43 @@ func systemdPaths() []string {
 	}
 }
 
-// hide creates whiteouts in an overlay's upper folder for all of the machine's
-// files that hosts must not see. The overlay is not mounted yet.
-func hide(upper string, flavour Flavour) error {
+// layers are the folders of an overlay that is not mounted yet. Their methods take and return paths as a host sees them.
+type layers struct{ lower, upper string }
+
+// hide creates whiteouts for all files of the lower layer that hosts must not see.
+func (l layers) hide(flavour Flavour) error {
 	patterns := hiddenPaths()
 	if flavour == Plain {
 		patterns = append(patterns, systemdPaths()...)
 	}
-	paths, err := glob(patterns)
-	if err != nil {
-		return err
-	}
+	paths := l.glob(patterns...)
 	for _, rule := range []struct{ pattern, kept string }{
 		{"/*", keptTop}, {"/.*", ""}, {"/var/lib/*", keptLib}, {"/etc/init.d/*", keptServices},
 	} {
-		paths = append(paths, allBut(rule.pattern, rule.kept)...)
+		paths = append(paths, slices.DeleteFunc(l.glob(rule.pattern), func(path string) bool {
+			return slices.Contains(strings.Fields(rule.kept), filepath.Base(path))
+		})...)
 	}
-	scripts, err := glob([]string{"/etc/rc[0-6S].d/[SK]*"})
-	if err != nil {
-		return err
-	}
-	for _, path := range scripts { // for example S01cron
+	for _, path := range l.glob("/etc/rc[0-6S].d/[SK]*") { // for example S01cron
 		if service := filepath.Base(path)[3:]; !slices.Contains(strings.Fields(keptServices), service) {
 			paths = append(paths, path)
 		}
 	}
 	for _, path := range paths {
-		if err := whiteout(upper, path); err != nil {
+		if err := l.whiteout(path); err != nil {
 			return fmt.Errorf("hide %s: %w", path, err)
 		}
 	}
-	return enableKept(upper)
+	return l.enableKept()
 }
 
 // enableKept lets hosts start the kept services that the machine has disabled,
 // as test/deps.sh does.
-func enableKept(upper string) error {
+func (l layers) enableKept() error {
 	for service := range strings.FieldsSeq(keptServices) {
-		disabled, _ := filepath.Glob("/etc/rc[2-5S].d/K??" + service) // the pattern is well-formed
-		for _, path := range disabled {
-			link := filepath.Join(upper, strings.Replace(path, "/K", "/S", 1))
-			if err := errors.Join(whiteout(upper, path), os.Symlink("../init.d/"+service, link)); err != nil {
+		for _, path := range l.glob("/etc/rc[2-5S].d/K??" + service) {
+			link := filepath.Join(l.upper, strings.Replace(path, "/K", "/S", 1))
+			if err := errors.Join(l.whiteout(path), os.Symlink("../init.d/"+service, link)); err != nil {
 				return fmt.Errorf("enable %s: %w", service, err)
 			}
 		}
@@ -102,32 +98,20 @@ func enableKept(upper string) error {
 	return nil
 }
 
-func glob(patterns []string) ([]string, error) {
-	var paths []string
+// glob returns the paths of the lower layer that match the patterns.
+func (l layers) glob(patterns ...string) (paths []string) {
 	for _, pattern := range patterns {
-		found, err := filepath.Glob(pattern)
-		if err != nil {
-			return nil, err
+		found, _ := filepath.Glob(filepath.Join(l.lower, pattern)) // the patterns are constant and well-formed
+		for _, path := range found {
+			paths = append(paths, filepath.Join("/", strings.TrimPrefix(path, l.lower)))
 		}
-		paths = append(paths, found...)
 	}
-	return paths, nil
-}
-
-// allBut returns the paths that match pattern, except for the names in kept.
-func allBut(pattern, kept string) []string {
-	paths, _ := filepath.Glob(pattern) // the patterns are constant and well-formed
-	return slices.DeleteFunc(paths, func(path string) bool {
-		return slices.Contains(strings.Fields(kept), filepath.Base(path))
-	})
+	return paths
 }
 
 // whiteout hides one path of the lower layer.
-func whiteout(upper, path string) error {
-	if _, err := os.Lstat(path); err != nil {
-		return nil // it does not exist
-	}
-	target := filepath.Join(upper, path)
+func (l layers) whiteout(path string) error {
+	target := filepath.Join(l.upper, path)
 	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -170,20 +171,35 @@ func (n *network) cable(ctx context.Context, index int, in bool) error {
 // second to notice the carrier.
 func (n *network) cableIn(ctx context.Context, index int) error {
 	delete(n.unplugged, index)
-	ns := n.ports[index]
-	if ns == nil {
+	if n.ports[index] == nil {
 		return nil
 	}
 	if err := n.setLink(ctx, index, "up"); err != nil {
 		return err
 	}
-	return poll(ctx, func() (bool, error) {
-		port, err := n.sw.describe(ctx, portName(index))
-		if err != nil || !strings.Contains(port, " state forwarding ") {
-			return false, err
-		}
-		plug, err := ns.describe(ctx, "eth0")
-		return strings.Contains(plug, " state UP "), err
+	return poll(ctx, func() (bool, error) { return n.passes(ctx, index) })
+}
+
+// passes reports whether frames pass between the switch and a node that is on.
+func (n *network) passes(ctx context.Context, index int) (bool, error) {
+	port, err := n.sw.describe(ctx, portName(index))
+	if err != nil || !strings.Contains(port, " state forwarding ") {
+		return false, err
+	}
+	plug, err := n.ports[index].describe(ctx, "eth0")
+	return strings.Contains(plug, " state UP "), err
+}
+
+// connected reports whether a node and the controller are on the switch, as far as they are plugged in.
+func (n *network) connected(ctx context.Context, index int) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.ports[index] == nil {
+		return false
+	}
+	return !slices.ContainsFunc([]int{index, 0}, func(node int) bool {
+		passes, _ := n.passes(ctx, node) // the caller asks again
+		return !passes && !n.unplugged[node]
 	})
 }
 
@@ -233,14 +249,6 @@ func (n *network) heal(ctx context.Context, match func(link) bool, cables bool) 
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// isolated reports whether a fault blocks traffic between the controller and a
-// node.
-func (n *network) isolated(index int) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.unplugged[index] || n.unplugged[0] || n.cuts[link{0, index}] || n.cuts[link{index, 0}]
 }
 
 // filterKind defines the order of the filters on a port: a cut comes before a

@@ -32,6 +32,7 @@ func requirements() []requirement {
 		{"openssl", "openssl"},
 		{"systemctl", "systemd"},
 		{"systemd-nspawn", "systemd-container"},
+		{"mmdebstrap", "mmdebstrap"},
 		{"mount", "mount"},
 		{"nsenter", "util-linux"},
 		{"setpriv", "util-linux"},

@@ -10,6 +10,7 @@ import (
 // from it, see [Options].
 type Saved struct {
 	dir        string
+	system     System
 	key        keyPair
 	machineIDs []string
 }
@@ -17,7 +18,7 @@ type Saved struct {
 // Save powers all hosts off and copies their disks to a folder, which must exist
 // as long as the result is used.
 func (tb *Testbed) Save(ctx context.Context, dir string) (*Saved, error) {
-	s := &Saved{dir: dir, key: tb.key}
+	s := &Saved{dir: dir, system: tb.opts.System, key: tb.key}
 	for _, h := range tb.hosts {
 		s.machineIDs = append(s.machineIDs, h.machineID)
 	}

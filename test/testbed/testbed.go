@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -30,6 +31,7 @@ const (
 type Options struct {
 	Hosts   int     // 1..MaxHosts; 0 is 1
 	Flavour Flavour // of all hosts; empty is Plain
+	System  System  // of all hosts; empty is that of From, or Machine. The harness chooses with [Options.SystemFor]
 
 	// Dir is the folder in which the testbed creates its own folder; empty is
 	// /var/tmp. It must not be below /run.
@@ -66,6 +68,10 @@ func (o *Options) complete() error {
 	if o.From != nil && len(o.From.machineIDs) != o.Hosts {
 		return fmt.Errorf("%d hosts: the saved testbed has %d", o.Hosts, len(o.From.machineIDs))
 	}
+	if o.From != nil {
+		o.System = o.From.system
+	}
+	o.System = cmp.Or(o.System, Machine)
 	if o.Flavour == "" {
 		o.Flavour = Plain
 	}
@@ -99,6 +105,7 @@ func (o *Options) complete() error {
 // concurrent use.
 type Testbed struct {
 	opts   Options
+	lower  string // the root of the system, which is below the disks of the hosts
 	log    *slog.Logger
 	record *record
 	key    keyPair // key of the users
@@ -122,11 +129,15 @@ func New(ctx context.Context, opts Options) (*Testbed, error) {
 	if err := Check(); err != nil {
 		return nil, err
 	}
-	tb := &Testbed{opts: opts, log: opts.Log}
+	lower, err := opts.System.root()
+	if err != nil {
+		return nil, fmt.Errorf("testbed: %w", err)
+	}
+	tb := &Testbed{opts: opts, lower: lower, log: opts.Log}
 	if err := tb.make(ctx); err != nil {
 		return nil, fmt.Errorf("testbed: %w", errors.Join(err, tb.Close()))
 	}
-	err := tb.each(func(h *Host) error {
+	err = tb.each(func(h *Host) error {
 		if h.index > opts.Hosts-opts.Spare {
 			return nil
 		}
@@ -273,6 +284,9 @@ func (tb *Testbed) Hosts() []*Host { return append([]*Host(nil), tb.hosts...) }
 
 // Host returns a host by its index, which is 0 for h1.
 func (tb *Testbed) Host(i int) *Host { return tb.hosts[i] }
+
+// System returns the system of the hosts.
+func (tb *Testbed) System() System { return tb.opts.System }
 
 // Controller returns the machine from which the hosts are managed.
 func (tb *Testbed) Controller() *Controller { return tb.ctl }

@@ -24,7 +24,8 @@ import (
 func boot(t *testing.T, opts Options) *Testbed {
 	t.Helper()
 	Need(t)
-	opts.Dir = t.TempDir()
+	opts.Dir, opts.System = t.TempDir(), opts.SystemFor(t.Name())
+	t.Logf("%s=%s", SystemVariable, opts.System)
 	before := held(t)
 	tb, err := New(t.Context(), opts)
 	must(t, err)
@@ -96,6 +97,13 @@ func mustExec(t *testing.T, h *Host, argv ...string) string {
 }
 
 var must = testutil.Must
+
+// TestJars builds Debian 13. With this name, make test-jars does that ahead of the tests.
+func TestJars(t *testing.T) {
+	Need(t)
+	_, err := Debian13.root()
+	must(t, err)
+}
 
 func TestPlain(t *testing.T) {
 	tb := boot(t, Options{Hosts: 3, Flavour: Plain})

@@ -30,8 +30,8 @@ func main() {
 	}
 }
 
-const usage = `usage: testbed [-n HOSTS] [-flavour systemd|plain] [-v]   boot hosts and take orders
-       testbed packages                                   list the Debian packages it needs
+const usage = `usage: testbed [-n HOSTS] [-flavour systemd|plain] [-system S] [-v]   boot hosts and take orders
+       testbed packages                                               list the Debian packages it needs
 `
 
 func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
@@ -43,6 +43,7 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 	flags.Usage = func() { fmt.Fprint(flags.Output(), usage); flags.PrintDefaults() }
 	hosts := flags.Int("n", 3, "number of hosts")
 	flavour := flags.String("flavour", string(testbed.Plain), "process 1 of the hosts: systemd or plain")
+	system := flags.String("system", string(testbed.Machine), "files of the hosts: machine or debian13")
 	verbose := flags.Bool("v", false, "say more")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -52,7 +53,7 @@ func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error 
 		level = slog.LevelDebug
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	tb, err := testbed.New(ctx, testbed.Options{Hosts: *hosts, Flavour: testbed.Flavour(*flavour), Log: log})
+	tb, err := testbed.New(ctx, testbed.Options{Hosts: *hosts, Flavour: testbed.Flavour(*flavour), System: testbed.System(*system), Log: log})
 	if err != nil {
 		return err
 	}
