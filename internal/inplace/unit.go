@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/zkctl/zkctl/internal/hostfact"
 )
 
 // systemd applies a unit, its credentials and the groups of its account only when it starts a process. So a server notes
@@ -81,7 +83,7 @@ func (s System) UnitVersion() (string, error) {
 	var files []string
 	for line := range strings.Lines(shown) {
 		switch key, value, _ := strings.Cut(strings.TrimSpace(line), "="); {
-		case key == "NeedDaemonReload" && value == "yes":
+		case key == "NeedDaemonReload" && value == "yes" && !s.reloadIsForOthers(show):
 			return "", errors.New("the unit has changed, and needs systemctl daemon-reload")
 		case key == "FragmentPath", key == "DropInPaths":
 			units = append(units, slices.DeleteFunc(strings.Fields(value), canWait)...)
@@ -106,6 +108,14 @@ func (s System) UnitVersion() (string, error) {
 	account, _ := s.Run("id", "-un")
 	groups, _ := s.Run("id", "-G", "--", strings.TrimSpace(account)) // an account without a name has none
 	return strings.Join([]string{sum(settings...), sum(credentials...), sum(groups)}, " "), nil
+}
+
+// reloadIsForOthers is [hostfact.ReloadIsForOthers] for the unit and the options of [System.showCommand].
+func (s System) reloadIsForOthers(show []string) bool {
+	return hostfact.ReloadIsForOthers(func(argv ...string) string {
+		out, _ := s.Run(argv...) // without an answer, the unit counts as changed
+		return out
+	}, show[len(show)-1], show[1:slices.Index(show, "show")]...)
 }
 
 // canWait reports whether a drop-in is zkctl's own for the backups, which is not worth the connections of the clients.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/internal/shellquote"
 	"github.com/zkctl/zkctl/internal/trial"
@@ -59,9 +60,9 @@ case $help in *` + trial.Variable + `*) ;; *) exit 71 ;; esac
 `
 
 // UnitTrialScript starts the unit $2 as a trial, which it learns from the file $3. If the unit fails, the script prints its journal.
-const UnitTrialScript = knowsTrials + unitJournal + `unit=$2 file=$3 waited=0
+const UnitTrialScript = knowsTrials + unitJournal + hostfact.UnitUnchanged + `unit=$2 file=$3 waited=0
 has() { systemctl show "$unit" | grep -qF "$1"; }
-! has NeedDaemonReload=yes || systemctl daemon-reload || exit 1
+! has NeedDaemonReload=yes || unit_unchanged "$unit" || systemctl daemon-reload || exit 1
 has "=$file " || { echo "$unit does not read $file: it is masked, or a drop-in resets EnvironmentFile=" >&2; exit 1; }
 while has ActiveState=activating; do # a start would only wait for that run
   [ $waited -lt 10 ] || exit 72

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/zkctl/zkctl/internal/hostfact"
 	"github.com/zkctl/zkctl/internal/lists"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather"
@@ -232,8 +233,9 @@ func DaemonReload(p *ops.Planner) {
 		return
 	}
 	for _, v := range p.Machine.Servers {
-		if p.Machine.Systemd(v) && !p.Reload {
-			p.Reload = strings.Contains(p.Machine.Output("systemctl", "show", "-p", "NeedDaemonReload", v.Service.Name+".service"), "NeedDaemonReload=yes")
+		if unit := v.Service.Name + ".service"; p.Machine.Systemd(v) && !p.Reload {
+			p.Reload = strings.Contains(p.Machine.Output("systemctl", "show", "-p", "NeedDaemonReload", unit), "NeedDaemonReload=yes") &&
+				!hostfact.ReloadIsForOthers(p.Machine.Output, unit)
 		}
 	}
 	if p.Reload {
