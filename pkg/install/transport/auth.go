@@ -407,7 +407,7 @@ func (l *login) hear(text string) { l.closed = cmp.Or(l.closed, noLogins.FindStr
 
 // notYet returns the error of a login that may work a little later.
 func notYet(on, said string) error {
-	return &problem.Problem{Op: "log in to", On: on, Err: errors.New("the host allows no logins now: " + oneLine(said)), Do: "try again when it has booted"}
+	return &problem.Problem{Op: "log in to", On: on, Err: refusal{errors.New("the host allows no logins now: " + oneLine(said))}, Do: "try again when it has booted"}
 }
 
 // oneLine makes text from a host safe for a terminal: it replaces control characters with spaces.

@@ -75,6 +75,7 @@ type Dialer struct {
 	accepted sync.Map     // the first key that was accepted for the name of a host, even if it was not written to a file
 	agent    sync.RWMutex // held while an agent signs
 	trials   trials
+	debts    penalties
 	masters  masters
 
 	mu       sync.Mutex
@@ -88,8 +89,8 @@ func NewDialer(opts Options) *Dialer {
 	opts.Patience = cmp.Or(max(opts.Patience, 0), 15*time.Second)
 	opts.ssh = cmp.Or(opts.ssh, "ssh")
 	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
-	d := &Dialer{opts: opts, bastions: make(map[string]*onDemand)}
-	d.masters = masters{opts: opts, trials: &d.trials, person: make(chan struct{}, 1), byHost: make(map[string]*sharedMaster)}
+	d := &Dialer{opts: opts, debts: penalties{owed: make(map[string]debt)}, bastions: make(map[string]*onDemand)}
+	d.masters = masters{opts: opts, trials: &d.trials, debts: &d.debts, person: make(chan struct{}, 1), byHost: make(map[string]*sharedMaster)}
 	return d
 }
 
@@ -214,8 +215,12 @@ func (h *hop) dial(ctx context.Context) (net.Conn, error) {
 // may need longer when many hosts ask for a password. In that case logIn connects again and uses the answers given so
 // far.
 func (d *Dialer) logIn(ctx context.Context, h *hop, open func(context.Context) (net.Conn, error)) (_ *connection, err error) {
+	if err := d.debts.await(ctx, h.addr()); err != nil {
+		return nil, err
+	}
 	prompter, end := d.trials.prompter(h.password, LoginPassword, d.opts.Prompter)
 	defer func() {
+		d.debts.count(h.addr(), err)
 		if failed := end(err); failed != nil {
 			err = failed.problem("log in to", h.on, fmt.Errorf("%w for %s", ErrAuth, h.user))
 		}
@@ -344,7 +349,7 @@ func (d *Dialer) handshake(ctx context.Context, conn *watchedConn, h *hop, clock
 	case l.closed != "":
 		return nil, notYet(h.on, l.closed)
 	case verified && (errors.Is(err, io.EOF) || errors.As(err, new(net.Error)) || errors.As(err, new(*proxyEnded)) || errors.Is(err, errGone)):
-		return nil, &problem.Problem{Op: "log in to", On: h.on, Err: fmt.Errorf("%w: %w", ErrConnectionLost, err), Do: "see the log of sshd on the host"}
+		return nil, &problem.Problem{Op: "log in to", On: h.on, Err: refusal{fmt.Errorf("%w: %w", ErrConnectionLost, err)}, Do: "see the log of sshd on the host"}
 	case verified:
 		return nil, l.denied(err)
 	case errors.As(err, new(*ssh.AlgorithmNegotiationError)):

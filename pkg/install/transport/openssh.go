@@ -70,6 +70,7 @@ func (m *master) stop() {
 type masters struct {
 	opts   Options
 	trials *trials
+	debts  *penalties
 	person chan struct{} // full while a login needs the user
 	logins sync.WaitGroup
 
@@ -282,5 +283,11 @@ func (ms *masters) start(ctx context.Context, call sshCall, behind []string) (*m
 	ms.ends = append(ms.ends, cancel)
 	ms.mu.Unlock()
 	defer ms.logins.Done()
-	return ms.logIn(ctx, call, route)
+	sshd := net.JoinHostPort(call.settings.Get("hostname"), call.settings.Get("port"))
+	if err := ms.debts.await(ctx, sshd); err != nil {
+		return nil, err
+	}
+	m, err := ms.logIn(ctx, call, route)
+	ms.debts.count(sshd, err)
+	return m, err
 }

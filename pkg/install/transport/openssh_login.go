@@ -154,6 +154,8 @@ func (l *sshLogin) failure(cause, exit error) error {
 		p.Err = ErrHostKeyUnknown
 	case strings.Contains(said, "Permission denied ("), strings.Contains(said, "Too many authentication failures"):
 		p.Err = ErrAuth
+	case strings.Contains(said, "Connection closed by") && !strings.Contains(said, "forwarding"): // PAM has refused the account
+		p.Err = refusal{fmt.Errorf("ssh: %w", exit)}
 	default:
 		p.Err = fmt.Errorf("ssh: %w", exit)
 	}

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/need"
@@ -47,6 +48,26 @@ func TestPasswordWithSpace(t *testing.T) {
 		to.Password = password("s3cret word ", nil)
 		if _, err := c.dial(t, to); !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "ends with a space") {
 			t.Errorf("Dial = %v", err)
+		}
+	})
+}
+
+// A caller polls a host that boots. Its third login comes only when sshd has forgotten the penalty for the first.
+func TestRefusedLoginsSlowDown(t *testing.T) {
+	bothClients(t, func(t *testing.T, c *client) {
+		for _, text := range []string{"System is booting up.", "Closed for repairs."} {
+			to := c.pamHost(t, "account required pam_nologin.so file="+testutil.TempFile(t, "nologin", text)).target("ops")
+			d := NewDialer(c.opts)
+			defer d.Close()
+			began := time.Now()
+			for range 3 {
+				if _, err := d.Dial(testContext(t), to); err == nil {
+					t.Fatal("the host has allowed the login")
+				}
+			}
+			if took := time.Since(began); took < loginPenalty {
+				t.Errorf("%s: three logins within %v", text, took)
+			}
 		}
 	})
 }
