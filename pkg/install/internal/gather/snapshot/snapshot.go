@@ -317,7 +317,15 @@ func (b Snapshotter) committed(ctx context.Context) (zxid uint64, err error) {
 		return 0, &problem.Problem{Op: "make a snapshot", Err: errors.New("the leader did not answer, so the last acknowledged transaction is unknown"),
 			Do: "zkctl status shows which servers answer; the inventory must list all of them"}
 	}
+	if uint32(zxid) == 0 && neverWritten(statuses) {
+		return 0, nil // servers of 3.4 then have no files, which are enough only for this zxid
+	}
 	return zxid, nil
+}
+
+// neverWritten reports whether the newest follower has no transaction. Apache's leader reports the start of its epoch even then.
+func neverWritten(all []fourletter.Status) bool {
+	return slices.ContainsFunc(all, func(st fourletter.Status) bool { return st.Zxid == 0 && isNewestFollower(st, all) })
 }
 
 // SourceOn returns a source whose server is not known yet.

@@ -37,6 +37,8 @@ func TestNewestFollower(t *testing.T) {
 		want          bool
 	}{
 		{"never written to", follower(0), follower(0), true},
+		{"only the other one has a write", follower(0), follower(0x100000001), false},
+		{"the silent one may have a write", follower(0), fourletter.Status{}, false},
 		{"idle since the election", follower(0x100000009), follower(0x100000009), true},
 		{"follows a former leader", follower(0x100000007), follower(0x100000009), false},
 		{"the other one is silent", follower(0x100000007), fourletter.Status{}, false},
@@ -45,6 +47,9 @@ func TestNewestFollower(t *testing.T) {
 		all := []fourletter.Status{serves(fourletter.ModeLeader, 0x200000000), tc.source, tc.other}
 		if got := isNewestFollower(tc.source, all); got != tc.want {
 			t.Errorf("%s: %t", tc.name, got)
+		}
+		if got := neverWritten(all); got != (tc.name == "never written to") {
+			t.Errorf("%s: never written to: %t", tc.name, got)
 		}
 	}
 }
