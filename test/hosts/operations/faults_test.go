@@ -37,7 +37,8 @@ const (
 func (op operation) faults() []fault {
 	all := faults()
 	if op.engine != "" && hasTurns(op.run(nil)[0]) {
-		all = append(all, turnFaults()...)
+		all = append(all, fault{name: "a host reboots in its turn", strike: (*scene).rebootInTurn, elections: 1},
+			fault{name: "the new server does not start", strike: (*scene).breakNewServer, elections: 1})
 	}
 	if op.name == "migrate" {
 		all = append(all, fault{name: logDamaged, strike: (*scene).damageLog})
@@ -53,27 +54,23 @@ func (op operation) meets(f fault) bool {
 	return f.strike != nil || f.name == common[(i+sample.Turn("faults", len(common)))%len(common)].name
 }
 
+// In a round of seeds, each operation meets one common fault with each seed, and so each of them once.
 func TestRotation(t *testing.T) {
 	met := make(map[[2]string]bool)
-	for seed := range len(faults()) { // the next seed is like the first
+	for seed := range len(faults()) {
 		t.Setenv(sample.SeedVariable, strconv.Itoa(seed))
-		for _, f := range faults() {
-			ops := lists.Filter(allOperations(), func(op operation) bool { return op.meets(f) })
-			if len(ops) < 6 {
-				t.Errorf("seed %d: %q hits %d operations, want at least 6", seed, f.name, len(ops))
-			}
-			for _, op := range ops {
-				met[[2]string{op.name, f.name}] = true
-			}
-		}
+		hits := make(map[string]int)
 		for _, op := range allOperations() {
-			if n := len(lists.Filter(faults(), op.meets)); n != 1 {
-				t.Errorf("seed %d: %d common faults hit %q, want 1", seed, n, op.name)
+			now := lists.Filter(faults(), op.meets)
+			if len(now) != 1 || met[[2]string{op.name, now[0].name}] {
+				t.Fatalf("seed %d: %q meets %v, want one fault that it has not met yet", seed, op.name, now)
 			}
+			met[[2]string{op.name, now[0].name}] = true
+			hits[now[0].name]++
 		}
-	}
-	if want := len(allOperations()) * len(faults()); len(met) != want {
-		t.Errorf("the seeds have %d of %d pairs of an operation and a fault", len(met), want)
+		if slices.ContainsFunc(faults(), func(f fault) bool { return hits[f.name] < 6 }) {
+			t.Errorf("seed %d: the faults hit %v operations, want at least 6 each", seed, hits)
+		}
 	}
 }
 

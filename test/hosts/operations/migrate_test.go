@@ -43,14 +43,6 @@ func migrations() []operation {
 	}
 }
 
-// turnFaults returns the faults that need a server's turn in a migration.
-func turnFaults() []fault {
-	return []fault{
-		{name: "a host reboots in its turn", strike: (*scene).rebootInTurn, elections: 1},
-		{name: "the new server does not start", strike: (*scene).breakNewServer, elections: 1},
-	}
-}
-
 // hasTurns reports whether a command replaces servers with those of the other engine.
 func hasTurns(command string) bool { return command == forward || command == back }
 
