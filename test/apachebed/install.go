@@ -29,28 +29,17 @@ var scripts embed.FS
 
 // A Site says where a layout has its parts on each host.
 type Site struct {
-	Config      string
-	DataDir     string
-	DataLogDir  string // empty if the transaction logs are in DataDir
-	User, Group string
-	Unit        string // empty if the server has no unit of its own
-	Log         string // a shell pattern; empty for the journal
+	Config     string
+	DataDir    string
+	DataLogDir string // empty if the transaction logs are in DataDir
+	Unit       string // empty if the server has no unit of its own
 }
 
 func sites() map[Layout]Site {
 	return map[Layout]Site{
-		Debian: {
-			Config: "/etc/zookeeper/conf/zoo.cfg", DataDir: "/var/lib/zookeeper",
-			User: "zookeeper", Group: "zookeeper", Unit: "zookeeper.service", Log: "/var/log/zookeeper/zookeeper.log",
-		},
-		Tarball34: {
-			Config: "/opt/zookeeper/conf/zoo.cfg", DataDir: "/srv/zk/data", DataLogDir: "/srv/zk/txlog",
-			User: "zk", Group: "zk", Log: "/opt/zookeeper/logs/zookeeper-zk-server-*.out",
-		},
-		Kafka39: {
-			Config: "/opt/kafka/config/zookeeper.properties", DataDir: "/var/lib/kafka/zookeeper",
-			User: "kafka", Group: "streaming", Unit: "kafka-zookeeper.service",
-		},
+		Debian:    {Config: "/etc/zookeeper/conf/zoo.cfg", DataDir: "/var/lib/zookeeper", Unit: "zookeeper.service"},
+		Tarball34: {Config: "/opt/zookeeper/conf/zoo.cfg", DataDir: "/srv/zk/data", DataLogDir: "/srv/zk/txlog"},
+		Kafka39:   {Config: "/opt/kafka/config/zookeeper.properties", DataDir: "/var/lib/kafka/zookeeper", Unit: "kafka-zookeeper.service"},
 	}
 }
 

@@ -7,20 +7,6 @@ import (
 	"github.com/zkctl/zkctl/test/sample"
 )
 
-// No old server stops for a JAAS file with which zkctl's cannot start.
-func TestCheckBeforeTheStop(t *testing.T) {
-	sample.Omit(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, ":")
-	j.adopt()
-	const pids = "pgrep -x java"
-	old := j.collect(pids)
-	j.everywhere(`echo 'Unfinished {' >>/etc/zookeeper/conf/jaas.conf`)
-	j.expect(1, "migrate --yes", "jaas.conf")
-	if j.collect(pids) != old {
-		t.Error("an old server has stopped")
-	}
-}
-
 // The JAAS file changes under a running server, which keeps the password that the operator uses. No other client has that login.
 func TestOwnLoginIsRefused(t *testing.T) {
 	sample.Omit(t)
@@ -54,11 +40,20 @@ printf '[Service]\nExecStartPost=+/bin/sed -i s/^tickTime=.*/tickTime=300/ /etc/
 	j.expect(3, "migrate --yes", "inventory-differs", "The hosts differ from the inventory")
 }
 
-// The checks of Apache's unit and of the tree end a migration, and leave Apache's servers running.
+// The checks of the JAAS file, of Apache's unit and of the tree end a migration, and leave Apache's servers running.
 func TestFailedChecksKeepApache(t *testing.T) {
 	sample.Long(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian}, ":")
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, ":")
 	j.adopt()
+	const pids = "pgrep -x java"
+	old := j.collect(pids)
+	j.everywhere(`echo 'Unfinished {' >>/etc/zookeeper/conf/jaas.conf`)
+	j.expect(1, "migrate --yes", "jaas.conf")
+	if j.collect(pids) != old {
+		t.Error("an old server has stopped for a JAAS file with which zkctl's cannot start")
+	}
+	j.everywhere(`sed -i '$d' /etc/zookeeper/conf/jaas.conf`)
+
 	stillBound := before("systemctl", `case $* in 'show -p BoundBy '*) echo BoundBy=ssh.service; exit ;; esac`) // whatever the files say
 	unreadableTree := beforeChecksums("echo 'Input/output error' >&2; exit 1")
 	for _, tc := range []struct{ fault, says string }{{stillBound, "systemd would stop ssh.service"}, {unreadableTree, "compare the tree of"}} {

@@ -12,13 +12,12 @@ import (
 // A migration that fails early leaves the program on a host, and no record. The way back must still leave the host as the inventory
 // describes it.
 func TestGivingUpBeforeTheRecord(t *testing.T) {
-	sample.Omit(t)
-	for name, o := range map[string]apachebed.Options{
-		"cron":    {Layout: apachebed.Debian, Servers: 1, Plain: true},
-		"systemd": {Layout: apachebed.Debian, Servers: 1},
-	} {
+	for i, name := range []string{"cron", "systemd"} {
 		t.Run(name, func(t *testing.T) {
-			j := startJourney(t, o, `printf '#!/bin/sh\necho no accounts today >&2; exit 1\n' >/usr/sbin/useradd`)
+			sample.Omit(t)
+			sample.Rotate(t, i, 2)
+			j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, Plain: name == "cron"},
+				`printf '#!/bin/sh\necho no accounts today >&2; exit 1\n' >/usr/sbin/useradd`)
 			j.adopt()
 			j.expect(0, "migrate --back --yes", "nothing to do") // the host has no program that could purge
 			j.expect(1, "migrate --yes", "no accounts today")
@@ -42,7 +41,7 @@ func TestGivingUpBesideAFaultyHost(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Plain: true}, "")
 	j.adopt()
-	j.expect(0, "migrate --yes --only h1")
+	j.setUp().expect(0, "migrate --yes --only h1")
 	harness.Exec(t, j.Servers[1], `printf '#!/bin/sh\necho no accounts today >&2; exit 1\n' >/usr/sbin/useradd`)
 	j.expect(1, "migrate --yes --only h2", "no accounts today")
 

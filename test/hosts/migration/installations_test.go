@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/test/apachebed"
 	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
@@ -30,20 +29,6 @@ echo '0 1 1 1 * root tar cf /root/zk.tar /var/lib/zookeeper' >/etc/cron.d/save`)
 	j.expect(0, "migrate --finish --yes", "Do not delete Apache's directories on h1")
 }
 
-func TestJAASFileWithProperty(t *testing.T) {
-	sample.Omit(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, SASL: true, Empty: 1, Flags: []string{"-Dapp.pw=" + apachebed.SASLPassword}},
-		`sed -i 's/`+apachebed.SASLPassword+`/${app.pw}/' /etc/zookeeper/conf/jaas.conf`)
-	j.adopt()
-	j.expect(0, "migrate --yes")
-	j.expect(0, "migrate --finish --yes")
-	j.sh("echo '  - {name: h2, address: h2, id: 2}' >>hosts.yaml")
-	j.expect(0, "install --yes")
-	j.sh("zkctl znode create /a --servers h2:2181")
-	j.expect(0, "plan", "nothing to do")
-	testutil.Lacks(t, j.sh("zkctl doctor -i hosts.yaml || test $? = 3"), "inventory-differs")
-}
-
 func TestQuorumTLSKeepsItsStores(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1}, `cd /etc/zookeeper/conf
@@ -60,11 +45,12 @@ systemctl restart zookeeper`)
 	j.expect(0, "plan", "nothing to do")
 }
 
-func TestServerWithoutWrites(t *testing.T) {
+// Servers of 3.4 have no files before their first write. TestWayBackIsCheckedFirst has a standalone one.
+func TestServersWithoutWrites(t *testing.T) {
 	sample.Omit(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34, Servers: 1}, `test -z "$(find /srv/zk -name 'log.*')"`)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34}, `test -z "$(find /srv/zk -name 'log.*')"`)
 	j.adopt()
-	j.expect(0, "migrate --yes", "backup: ")
+	j.setUp().change("migrate --yes", ownServer, "backup: ") // the fixture's clients would write
 }
 
 func TestOwnerWithoutSudo(t *testing.T) {
@@ -190,10 +176,10 @@ chmod 700 watch monitrc; systemctl daemon-reload; systemctl enable --now monit`)
 	j.expect(1, "migrate --yes", "monit.service", "--accept monit")
 	j.expect(0, "migrate --yes --accept monit")
 	j.Reboot(t)
-	j.expect(0, "stop --yes")
+	j.setUp().expect(0, "stop --yes")
 	j.everywhere(`: >/run/tries; timeout 120 sh -c 'until [ $(wc -l </run/tries) -ge 2 ] && grep -q replaced-by-zkctl /opt/kafka/out; do sleep 0.2; done'
 if ss -ltn | grep :2181; then exit 1; fi`)
-	j.expect(0, "start")
+	j.setUp().expect(0, "start")
 	j.expect(3, "doctor", "old-server", "monit")
 	j.goBack()
 	j.expect(0, "znode get /a", "kept")
@@ -205,7 +191,7 @@ func TestWayBackIsCheckedFirst(t *testing.T) {
 	j.sh("zkctl adopt h1 | sed '/jute.maxbuffer/s/2097152/4194304/' >hosts.yaml")
 	j.expect(0, "migrate --dry-run --accept jute.maxbuffer", "--back would be refused", "jute.maxbuffer is not as in the old server's -D options")
 	j.sh("sed -i s/4194304/2097152/ hosts.yaml")
-	j.expect(0, "migrate --yes", "so that you can go back")
+	j.setUp().expect(0, "migrate --yes", "backup: ", "so that you can go back")
 
 	// A configuration management system writes the old file again.
 	j.everywhere("sed -i /peerType/d " + j.oldConfig())

@@ -13,9 +13,13 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
+// layouts is the number of the tests in this file, which take turns.
+const layouts = 3
+
 // TestMigrateDebian has required SASL, JVM flags, a purge that keeps 30 snapshots, and units that depend on the server.
 func TestMigrateDebian(t *testing.T) {
 	sample.Long(t)
+	sample.Rotate(t, 0, layouts)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, dependents)
 	j.units = []string{"kafka", "bound", "packaged"}
 	_, verify := j.Load(t)
@@ -36,7 +40,7 @@ func TestMigrateDebian(t *testing.T) {
 	j.reboot(ownServer)
 	j.goBack()
 
-	j.migrate()
+	j.setUp().migrate()
 	admitted := j.AdmitsStranger(t.Context(), j.Servers[0])
 	j.change("migrate --finish --yes", ownServer)
 	if still := j.AdmitsStranger(t.Context(), j.Servers[0]); !admitted || still {
@@ -76,6 +80,7 @@ systemctl enable --now bound packaged`
 // TestMigrateTarball34 has a version without container znodes, which rc.local starts.
 func TestMigrateTarball34(t *testing.T) {
 	sample.Long(t)
+	sample.Rotate(t, 1, layouts)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34}, `sed -i '1s/$/ -e/; s|^exit 0|touch /run/later|' /etc/rc.local`)
 	container := func() error {
 		_, err := j.Session(t).Create(t.Context(), "/container", nil, client.Container)
@@ -104,7 +109,7 @@ func TestMigrateTarball34(t *testing.T) {
 	j.goBack()
 	j.reboot(oldServer)
 
-	j.migrate()
+	j.setUp().migrate()
 	j.change("migrate --finish --yes", ownServer)
 	harness.Must(t, container())
 	verify()
@@ -113,6 +118,7 @@ func TestMigrateTarball34(t *testing.T) {
 // TestMigrateKafka39 has a unit with Restart=always, and Kerberos for clients and between the servers.
 func TestMigrateKafka39(t *testing.T) {
 	sample.Long(t)
+	sample.Rotate(t, 2, layouts)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Kerberos: true}, ":")
 	_, verify := j.Load(t)
 	j.adopt()
@@ -146,9 +152,10 @@ type journey struct {
 	pids  string // of units, since the last boot
 }
 
-// startJourney starts an ensemble, runs a script on its hosts, and logs the operator in.
+// startJourney starts an ensemble, runs a script on its hosts, and logs the operator in. It makes the test parallel.
 func startJourney(t *testing.T, o apachebed.Options, script string) *journey {
 	t.Helper()
+	t.Parallel()
 	j := &journey{Bed: apachebed.Start(t, o), t: t}
 	if o.SASL {
 		j.Env = []string{"ZKCTL_AUTH=sasl:" + apachebed.SASLUser + ":" + apachebed.SASLPassword}
@@ -159,6 +166,13 @@ func startJourney(t *testing.T, o apachebed.Options, script string) *journey {
 	j.everywhere(script)
 	j.WaitServing(t)
 	return j
+}
+
+// setUp returns the journey for a command that other cases test. The fixture checks no promise around it.
+func (j *journey) setUp() *journey {
+	c, bed := *j, *j.Bed
+	c.Bed, bed.Fixture = &bed, j.SetUp()
+	return &c
 }
 
 // everywhere runs a script with sh -e on the hosts of all servers.
@@ -209,6 +223,14 @@ func (j *journey) adopt() {
 	j.t.Helper()
 	j.files, j.pids = j.oldFiles(), j.unitPIDs()
 	j.sh("zkctl adopt " + j.Servers[min(1, len(j.Servers)-1)].Name + " >hosts.yaml")
+}
+
+// adoptScripted is [journey.adopt] for servers that a script has installed, so that only the inventory knows their configuration file.
+func (j *journey) adoptScripted() {
+	j.t.Helper()
+	j.sh("zkctl adopt h1 >hosts.yaml")
+	j.Site.Config = j.oldConfig()
+	j.files, j.pids = j.oldFiles(), j.unitPIDs()
 }
 
 // change runs a command, after which all hosts must run a server.

@@ -58,9 +58,10 @@ func TestWordsStayClosed(t *testing.T) {
 
 // All words and the AdminServer were open, as far as the release had them.
 func TestOnlyWhatTheReleaseHad(t *testing.T) {
-	for _, release := range []string{"3.5.10", "3.6.4"} {
+	for i, release := range []string{"3.5.10", "3.6.4"} {
 		t.Run(release, func(t *testing.T) {
 			sample.Omit(t)
+			sample.Rotate(t, i, 2)
 			j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Release: release, Servers: 1, Config: []string{"4lw.commands.whitelist=*"}}, withAdminServer)
 			const list = "curl -sf --noproxy '*' h1:8080/commands | grep -o 'commands/[a-z_]*' | sort"
 			had := j.sh(list)
@@ -70,16 +71,19 @@ func TestOnlyWhatTheReleaseHad(t *testing.T) {
 				t.Errorf("the AdminServer has\n%s\nand had\n%s", has, had)
 			}
 			j.expect(0, "4lw envi", "applications")
-			j.goBack()
+			j.setUp().goBack()
 		})
 	}
 }
 
+// The old unit also limits the network, which the new one does not.
 func TestOtherHostsEndNoSessions(t *testing.T) {
 	sample.Omit(t)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Servers: 1}, withAdminServer)
+	j.everywhere(`printf '[Service]\nIPAddressDeny=192.0.2.0/24\n' >/etc/systemd/system/kafka-zookeeper.service.d/deny.conf; systemctl daemon-reload`)
 	j.bindToLoopback()
-	j.migrate()
+	j.expect(1, "migrate --yes", "IPAddressDeny=192.0.2.0/24", "--accept IPAddressDeny")
+	j.change("migrate --yes --accept IPAddressDeny", ownServer)
 	j.change("migrate --finish --yes", ownServer)
 	const request = "curl -s --noproxy '*' -H 'Authorization: digest nobody:made-up' -d '' 'h1:8080/commands/close_session?session=0x1'"
 	j.Expect(t, 0, request, "Unknown command")
@@ -98,13 +102,4 @@ func TestClientPortStaysOnLoopback(t *testing.T) {
 	succeed("migrate --yes", "status", "doctor", "install --yes", "migrate --finish --yes")
 	j.sh("sed -i /exposeLike/d hosts.yaml")
 	succeed("install --yes", "start", "status", "doctor", "znode create /a")
-}
-
-func TestNetworkLimitsOfTheUnit(t *testing.T) {
-	sample.Omit(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Servers: 1},
-		`printf '[Service]\nIPAddressDeny=192.0.2.0/24\n' >/etc/systemd/system/kafka-zookeeper.service.d/deny.conf; systemctl daemon-reload`)
-	j.adopt()
-	j.expect(1, "migrate --yes", "IPAddressDeny=192.0.2.0/24", "--accept IPAddressDeny")
-	j.change("migrate --yes --accept IPAddressDeny", ownServer)
 }

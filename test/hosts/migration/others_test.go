@@ -20,20 +20,19 @@ func startWith(t *testing.T, o apachebed.Options, script string) *journey {
 	t.Helper()
 	o.Layout, o.Servers, o.Script = apachebed.Tarball34, cmp.Or(o.Servers, 1), publicScript(t, "common")+"release /opt/zk; account zk /opt/zk\n"+script
 	j := startJourney(t, o, ":")
-	j.sh("zkctl adopt h1 >hosts.yaml")
-	j.Site.Config = j.oldConfig()
-	j.files, j.pids = j.oldFiles(), j.unitPIDs()
+	j.adoptScripted()
 	return j
 }
 
 // The old dataDir is a mount point, and the real tool gives all in it to the old account.
 func TestAutomationRunsAgain(t *testing.T) {
-	for _, c := range []struct{ tool, program, from, file, run string }{
+	for i, c := range []struct{ tool, program, from, file, run string }{
 		{"Ansible", "ansible-playbook", "ansible-core", "role.yml", "LC_ALL=C.UTF-8 ansible-playbook -e ansible_python_interpreter=/usr/bin/python3 /root/role.yml"},
 		{"Puppet", "puppet", "puppet-agent", "site.pp", "mkdir -p /var/lib/puppet; puppet apply /root/site.pp"},
 	} {
 		t.Run(c.tool, func(t *testing.T) {
 			sample.Long(t)
+			sample.Rotate(t, i, 2)
 			need.File(t, "/usr/bin/"+c.program, c.from)
 			role, run := string(testutil.ReadFile(t, "testdata/"+c.file)), "cd /; "+c.run+" </dev/null >/root/out 2>&1 || { cat /root/out >&2; exit 1; }"
 			j := startWith(t, apachebed.Options{}, "mkdir /data; mount -t tmpfs -o size=2g,mode=755 disk /data\ncat >/root/"+c.file+" <<'END'\n"+role+"END\n"+run)
@@ -53,7 +52,7 @@ func TestAutomationRunsAgain(t *testing.T) {
 				if slices.Contains(j.findings(), doctor.MigrationUndone) {
 					t.Error("install has not repaired the files")
 				}
-				j.expect(0, then)
+				j.setUp().expect(0, then)
 			}
 			verify()
 			j.everywhere("rm -rf /opt/zk /etc/systemd/system/zookeeper.service*; systemctl daemon-reload")
@@ -80,7 +79,7 @@ rclocal /shared/up`)
 		t.Errorf("the migration has changed shared files:\n%s", now)
 	}
 	j.sh("sed -i 's/syncLimit: 20/syncLimit: 30/' hosts.yaml")
-	j.expect(0, "install --yes")
+	j.setUp().expect(0, "install --yes")
 	j.expect(1, "migrate --back --yes", "other hosts may read it", "set syncLimit in it")
 	harness.Exec(t, j.Servers[0], "sed -i s/syncLimit=20/syncLimit=30/ /shared/zoo.cfg")
 	j.change("migrate --back --yes", oldServer)
@@ -94,7 +93,7 @@ func TestRenewedSecret(t *testing.T) {
 sed -i '/ required$/a user_late="first"' `+file+`
 echo 'KafkaClient { Krb5LoginModule required keyTab="/etc/app.keytab" principal="${user.name}"; }; // for Kafka' >>`+file)
 	j.adopt()
-	j.expect(0, "migrate --yes", reviewed)
+	j.setUp().expect(0, "migrate --yes", reviewed)
 	logsIn := func(password string) { j.sh("env ZKCTL_AUTH=sasl:late:" + password + " zkctl znode ls / --servers h1") }
 
 	j.everywhere(`sed -i 's/"first"/"second/' ` + file)
@@ -114,15 +113,20 @@ echo 'KafkaClient { Krb5LoginModule required keyTab="/etc/app.keytab" principal=
 	}
 }
 
-// A host that was added after the migration has no original.
-func TestRenewedSecretReachesAddedHost(t *testing.T) {
-	sample.Long(t)
-	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, SASL: true, Empty: 1}, ":")
+// A host that was added after the migration has no original of the JAAS file, nor the property that has a password.
+func TestSecretsReachAddedHost(t *testing.T) {
+	sample.Omit(t)
+	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Servers: 1, SASL: true, Empty: 1, Flags: []string{"-Dapp.pw=" + apachebed.SASLPassword}},
+		`sed -i 's/`+apachebed.SASLPassword+`/${app.pw}/' /etc/zookeeper/conf/jaas.conf`)
 	j.adopt()
-	j.expect(0, "migrate --yes")
-	j.expect(0, "migrate --finish --yes")
+	j.setUp().expect(0, "migrate --yes")
+	j.setUp().expect(0, "migrate --finish --yes")
 	j.sh("echo '  - {name: h2, address: h2, id: 2}' >>hosts.yaml")
 	j.expect(0, "install --yes")
+	j.sh("zkctl znode create /a --servers h2:2181")
+	j.expect(0, "plan", "nothing to do")
+	testutil.Lacks(t, j.sh("zkctl doctor -i hosts.yaml || test $? = 3"), "inventory-differs")
+
 	j.everywhere(`sed -i '/ required$/a user_late="new"' /etc/zookeeper/conf/jaas.conf`)
 	j.expect(0, "install --yes")
 	j.sh("env ZKCTL_AUTH=sasl:late:new zkctl znode ls / --servers h2")
@@ -135,7 +139,7 @@ func TestRelativeDataDir(t *testing.T) {
 	j := startWith(t, apachebed.Options{}, `lines /opt/zk/conf/zoo.cfg $usual dataDir=data/zookeeper preAllocSize=1024
 unit /etc/systemd/system/zookeeper.service User=zk WorkingDirectory=/opt/zk 'ExecStart=/opt/zk/bin/zkServer.sh start-foreground'`)
 	j.sh("echo 'backup: {schedule: daily, dir: /var/backups/zk}' >>hosts.yaml")
-	j.expect(0, "migrate --yes", "so that you can go back")
+	j.setUp().expect(0, "migrate --yes", "so that you can go back")
 	j.change("migrate --back --yes", oldServer, "try the purge and the backup")
 	j.expect(0, "purge --dry-run -o json", `"/opt/zk/data/zookeeper"`)
 	j.expect(0, "plan", "nothing to do")
@@ -147,6 +151,6 @@ func TestWayBackNeedsRoom(t *testing.T) {
 	j := startWith(t, apachebed.Options{}, `mkdir /data; mount -t tmpfs -o size=50m disk /data; lines /opt/zk/conf/zoo.cfg $usual dataDir=/data preAllocSize=1024
 unit /etc/systemd/system/zookeeper.service User=zk 'ExecStart=/opt/zk/bin/zkServer.sh start-foreground'`)
 	j.sh("sed -i s,/data/zkctl,/var/lib/zkctl, hosts.yaml")
-	j.expect(0, "migrate --yes --no-backup --accept disk", "--back would be refused", "/data has", "--back is refused until")
+	j.setUp().expect(0, "migrate --yes --no-backup --accept disk", "--back would be refused", "/data has", "--back is refused until")
 	j.expect(1, "migrate --back --yes", "/data has")
 }

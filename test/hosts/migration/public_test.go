@@ -70,8 +70,11 @@ func publicInstallations() []publicInstallation {
 	}
 }
 
+// TestPublicInstallations adopts each installation and plans its migration. Every sixth is migrated, rebooted and taken back.
 func TestPublicInstallations(t *testing.T) {
-	for _, c := range publicInstallations() {
+	all := publicInstallations()
+	slices.SortStableFunc(all, func(a, b publicInstallation) int { return b.servers - a.servers }) // each turn gets one of the large ones
+	for i, c := range all {
 		t.Run(c.name, func(t *testing.T) {
 			if len(c.needs) > 0 || c.servers > 1 {
 				sample.Long(t)
@@ -86,15 +89,18 @@ func TestPublicInstallations(t *testing.T) {
 			if c.release == "" {
 				o.Layout = apachebed.Debian
 			}
-			j := &journey{Bed: apachebed.Start(t, o), t: t, units: c.units, watched: c.watched, more: "/etc/supervisor " + c.files}
-			j.sh("zkctl adopt h1 >hosts.yaml")
-			j.Site.Config = j.oldConfig()
-			j.files, j.pids = j.oldFiles(), j.unitPIDs()
-			j.expect(0, "znode create /old kept")
-			known := j.findings()
+			j := startJourney(t, o, ":")
+			j.units, j.watched, j.more = c.units, c.watched, "/etc/supervisor "+c.files
+			j.adoptScripted()
 			if c.accept != "" {
 				j.expect(1, "migrate --yes", c.accept)
 			}
+			if !sample.Full() && i%6 != sample.Turn("public", 6) {
+				j.expect(0, "migrate --dry-run "+c.accept)
+				return
+			}
+			j.expect(0, "znode create /old kept")
+			known := j.findings()
 			if c.watched { // doctor may see an attempt
 				known = append(known, "old-server")
 				j.expect(0, "migrate --yes "+c.accept)

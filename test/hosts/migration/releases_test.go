@@ -10,9 +10,10 @@ import (
 
 // TestReleases migrates three servers of each of Apache's releases, and goes back.
 func TestReleases(t *testing.T) {
-	for _, release := range ensemble.ApacheReleases() {
+	for i, release := range ensemble.ApacheReleases() {
 		t.Run(release, func(t *testing.T) {
 			sample.Long(t)
+			sample.Rotate(t, i, len(ensemble.ApacheReleases()))
 			j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39, Release: release}, ":")
 			j.adopt()
 			j.Expect(t, 0, "cat "+inventory, release)
