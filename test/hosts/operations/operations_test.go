@@ -180,8 +180,7 @@ func play(t *testing.T, op operation, f fault) {
 		s.Login = "writer:of-writer"
 	}
 	now := s.Healthy(t, inventory)
-	// The fixture adds a faster writer during each command.
-	s.writer = hostclient.StartWriter(t, hostclient.Options{Client: s.ClientConfig(), Root: "/writer", Pause: 30 * time.Millisecond})
+	s.writer = s.StartWriter(t)
 	for _, v := range now.Servers {
 		if s.leader = now.Leader; v.Name != s.leader {
 			s.follower = v.Name
