@@ -11,7 +11,7 @@
 // repair. Otherwise the next one gets a copy of a new ensemble. The fixture checks
 // its promises around the commands of the advice.
 //
-// The seed decides which variants of a fault run, and which release of Apache
+// The seed decides which of the rotating faults run, and which release of Apache
 // ZooKeeper gets a fault. ZKCTL_TEST_FULL=1 runs all. For all faults, or some:
 //
 //	make findings

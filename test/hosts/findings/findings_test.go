@@ -44,7 +44,7 @@ type fault struct {
 	name    string // if it is not the code
 	report  string // below https://github.com/
 	always  bool   // it is in the fixed part of the integration tier
-	variant bool   // another fault leads to the same advice, so this one takes turns with other variants
+	rotates bool   // it runs with one in four seeds, because it is expensive and others lead to similar advice
 	apache  bool   // also visible on servers of Apache ZooKeeper
 
 	// cause makes it happen to scene.h, a follower, unless it chooses another host. It may expect other findings.
@@ -81,17 +81,17 @@ type scene struct {
 
 // TestFindings causes the faults on ensembles that zkctl has installed. The name of a group decides the system of its hosts.
 func TestFindings(t *testing.T) {
-	const turns = 3
+	const turns = 4
 	t.Parallel()
-	variants := lists.Map(lists.Filter(faults(), func(f fault) bool { return f.variant }), fault.title)
+	rotating := lists.Map(lists.Filter(faults(), func(f fault) bool { return f.rotates }), fault.title)
 	for _, g := range groups() {
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
 			w := &world{owner: t, kind: g.kind}
 			for _, f := range g.faults {
 				t.Run(f.title(), func(t *testing.T) {
-					if sample.Case(t, f.always); f.variant {
-						sample.Rotate(t, slices.Index(variants, f.title()), turns)
+					if sample.Case(t, f.always); f.rotates {
+						sample.Rotate(t, slices.Index(rotating, f.title()), turns)
 					}
 					w.play(t, f)
 				})
@@ -103,7 +103,7 @@ func TestFindings(t *testing.T) {
 // Each code has a fault that runs with every seed, or a reason why it cannot have one.
 func TestEveryCodeIsCaused(t *testing.T) {
 	for _, code := range doctor.Codes() {
-		caused := slices.ContainsFunc(faults(), func(f fault) bool { return !f.variant && (f.code == code || f.also == code) })
+		caused := slices.ContainsFunc(faults(), func(f fault) bool { return !f.rotates && (f.code == code || f.also == code) })
 		switch reason, listed := notCaused()[code]; {
 		case !caused && !listed:
 			t.Errorf("%s has no fault: add one that causes it on real hosts", code)

@@ -47,7 +47,9 @@ func groups() []group {
 		{"cron", kind{cron: true}, cronFaults()},
 		{"slow-links", kind{config: "fastFailover: false", each: "syncLimit: 240"}, linkFaults()}, // the servers bear them for two minutes
 		{"certificates", kind{top: "tls: {managed: true}"}, []fault{
-			{code: doctor.CertExpires, cause: reissue(func(c *x509.Certificate) { c.NotAfter = time.Now().Add(10 * 24 * time.Hour) })},
+			{code: doctor.CertExpires, cause: reissue(func(c *x509.Certificate) { // 355 days of its year have passed
+				c.NotBefore, c.NotAfter = c.NotBefore.AddDate(0, 0, -355), c.NotAfter.AddDate(0, 0, -355)
+			})},
 			{code: doctor.Code(condition.CertificateInvalid), cause: reissue(func(c *x509.Certificate) { c.NotBefore = time.Now().Add(time.Hour) })},
 		}},
 		{"observer", kind{observer: true, config: "fastFailover: false", first: "syncLimit: 240"}, []fault{
@@ -73,13 +75,13 @@ func faults() (all []fault) {
 // ensembleFaults returns the faults that take servers out of the ensemble.
 func ensembleFaults() []fault {
 	return []fault{
-		{code: doctor.ServerStopped, apache: true, cause: sh(`service stop`)},
+		{code: doctor.ServerStopped, rotates: true, apache: true, cause: sh(`service stop`)},
 		{code: doctor.ServerDown, apache: true, cause: sh(`mv /root/.ssh/authorized_keys /root/.ssh/away; service stop`),
 			repair: sh(`mv /root/.ssh/away /root/.ssh/authorized_keys; start`)},
 		{code: doctor.HostDown, apache: true, cause: func(t *testing.T, s *scene) { must(t, s.h.Kill(t.Context())) },
 			repair: func(t *testing.T, s *scene) { must(t, s.h.Boot(t.Context())) }},
 		{code: doctor.CutOff, apache: true, cause: func(t *testing.T, s *scene) { s.separate(t, s.h) }, repair: heal},
-		{code: doctor.NoQuorum, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.NoQuorum, also: doctor.ServerStopped, apache: true, whole: true, cause: func(t *testing.T, s *scene) {
 			s.run(t, `service stop`, s.h, s.leader)
 			s.expect(doctor.ServerStopped, doctor.Critical, s.h, s.leader)
 		}},
@@ -104,11 +106,11 @@ func diskFaults() []fault {
 			cause: sh(`fallocate -l $(($(df -B1 --output=avail /var/tmp | tail -n 1) - 150000000)) /var/tmp/dump.sql`), repair: sh(`rm /var/tmp/dump.sql`)},
 		{code: doctor.DiskFull, report: "sentry-kubernetes/charts/issues/1111", apache: true, cause: fillDisk, says: []string{full},
 			step: makeRoom, repair: func(t *testing.T, s *scene) { must(t, s.h.FreeDisk(t.Context(), "/var/lib")) }, then: mendApache},
-		{name: "no-inodes", report: "camunda/camunda/issues/6038", variant: true,
+		{name: "no-inodes", report: "camunda/camunda/issues/6038", rotates: true,
 			cause: sh(`mkdir /var/tmp/many; cd /var/tmp/many
 seq 1000000 | xargs sh -c 'touch "$@" || exit 255' sh 2>/dev/null || [ $(df --output=iavail . | tail -n 1) = 0 ]`),
 			says: []string{`inode`}, step: makeRoom, repair: sh(`rm -r /var/tmp/many`)},
-		{name: "log-disk-full", report: "apache/pulsar/issues/4276", variant: true, remains: true,
+		{name: "log-disk-full", report: "apache/pulsar/issues/4276", rotates: true, remains: true,
 			cause: sh(`service stop; mount -t tmpfs -o size=1m,mode=750,uid=zookeeper,gid=zookeeper tmpfs $logs; start; not cp /dev/zero $logs/old.out`),
 			says:  []string{`/var/log`, full}, step: makeRoom, repair: sh(`rm $logs/old.out; mount -o remount,size=2g $logs`)},
 		{name: "program-on-noexec", report: "k3s-io/k3s/issues/7372",
@@ -119,7 +121,7 @@ seq 1000000 | xargs sh -c 'touch "$@" || exit 255' sh 2>/dev/null || [ $(df --ou
 mount $home; cp -a /var/moved/. $home; rm -r /var/moved; start`),
 			says: []string{`tmpfs|in memory`}, step: `disk|move`, repair: sh(`service stop; cp -a $home /var/moved; umount $home
 : >/etc/fstab; systemctl daemon-reload; cp -a /var/moved/. $home; rm -r /var/moved; start`)},
-		{name: "data-read-only", report: "bitnami/bitnami-docker-zookeeper/issues/12", remains: true,
+		{name: "data-read-only", report: "bitnami/bitnami-docker-zookeeper/issues/12", rotates: true, remains: true,
 			cause: sh(`service stop; mount --bind -o ro $home $home; start`),
 			says:  []string{`/var/lib/zkctl`, `read.only`}, step: `mount|file system|disk`, repair: sh(`mount -o remount,bind,rw $home`)},
 		{name: "volume-not-mounted", report: "kubernetes-retired/etcdadm/issues/166", code: doctor.DataMissing, remains: true,
@@ -134,28 +136,28 @@ func unitFaults() []fault {
 	return []fault{
 		{name: "unit-disabled", report: "rocknsm/rock/issues/488", code: doctor.Unsupervised,
 			cause: sh(`systemctl disable $unit`), says: []string{`disabled|not enabled|boot`}},
-		{name: "unit-masked", report: "netdata/netdata/issues/10244", variant: true,
+		{name: "unit-masked", report: "netdata/netdata/issues/10244", rotates: true,
 			cause: sh(`ln -sf /dev/null /etc/systemd/system/$unit.service; systemctl daemon-reload`), says: []string{`mask`}},
-		{name: "unit-deleted", report: "saltstack-formulas/zookeeper-formula/issues/21", variant: true,
+		{name: "unit-deleted", report: "saltstack-formulas/zookeeper-formula/issues/21", rotates: true,
 			cause: sh(`rm /etc/systemd/system/$unit.service; systemctl daemon-reload`), says: []string{`unit|\.service`, gone}},
 		{name: "drop-in-second-command", report: "coreos/bugs/issues/1124",
 			cause: sh(`drop_in "ExecStart=$program server start-foreground --config $config"`),
 			says:  []string{`override\.conf|drop-in|ExecStart|bad.setting`}, step: editUnit, repair: sh(`drop_in`)},
-		{name: "started-by-hand", report: "etcd-io/etcd/issues/13005",
+		{name: "started-by-hand", report: "etcd-io/etcd/issues/13005", rotates: true,
 			cause: sh(`service stop; cd /; setsid -f runuser -u zookeeper -- $program server start-foreground --config $config >/dev/null 2>&1; await serves`),
 			says:  []string{`by hand|outside|(unit|systemd|service).*(inactive|stopped|not)|not.*(unit|systemd)`}},
 		{name: "timer-disabled", report: "performancecopilot/pcp/pull/599", code: doctor.NoPurge,
 			cause: sh(`systemctl disable --now $unit-purge.timer`), says: []string{`purge`, `timer`}, then: sh(`systemctl is-active $unit-purge.timer`)},
-		{name: "timer-stopped", report: "openconfig/featureprofiles/pull/2031", variant: true,
+		{name: "timer-stopped", report: "openconfig/featureprofiles/pull/2031", rotates: true,
 			cause: sh(`systemctl stop $unit-purge.timer`), says: []string{`purge`, `timer`}},
-		{name: "job-unit-masked", report: "jimsalterjrs/sanoid/issues/430", variant: true,
+		{name: "job-unit-masked", report: "jimsalterjrs/sanoid/issues/430", rotates: true,
 			cause: sh(`ln -sf /dev/null /etc/systemd/system/$unit-purge.service; systemctl daemon-reload`), says: []string{`purge`, `mask`}},
 		{code: doctor.PurgeFails, cause: sh(`chmod 0 $txns; not systemctl start $unit-purge.service; chmod 750 $txns`)},
 		{name: "process-hangs", report: "soabase/exhibitor/issues/293", code: doctor.NotAnswering, apache: true,
 			cause: sh(`systemctl kill -s STOP $unit`), says: []string{`SIGSTOP|suspended|frozen|hangs|(runs|running|process).*(answer|respond)`}},
 		// The hosts' cgroups have no memory controller, so MemoryMax would have no effect.
 		{code: doctor.OutOfMemory, report: "langfuse/langfuse-k8s/issues/311", cause: sh(`drop_in LimitAS=400M; restart`), repair: sh(`drop_in; restart`)},
-		{name: "start-command-fails", code: doctor.ServerFailed, variant: true,
+		{name: "start-command-fails", code: doctor.ServerFailed, rotates: true,
 			cause: sh(`drop_in ExecStartPre=/bin/false; restart`), repair: sh(`drop_in; restart`)},
 		{name: "killed-and-not-restarted", report: "AnsibleShipyard/ansible-zookeeper/pull/76", code: doctor.ServerFailed, remains: true,
 			cause: sh(`drop_in Restart=no; systemctl kill -s KILL $unit; await systemctl -q is-failed $unit`),
@@ -169,27 +171,27 @@ func fileFaults() []fault {
 	return []fault{
 		{name: "myid-deleted", report: "31z4/zookeeper-docker/issues/13", code: doctor.MyIDMissing, severity: doctor.Warning, always: true,
 			cause: sh(`rm $data/myid`), says: []string{`myid`, gone}},
-		{code: doctor.MyIDMissing, variant: true, apache: true, cause: sh(`rm $data/myid; restart`)},
+		{code: doctor.MyIDMissing, rotates: true, apache: true, cause: sh(`rm $data/myid; restart`)},
 		{name: "myid-of-another", report: "31z4/zookeeper-docker/issues/115", code: doctor.MyIDWrong,
 			cause: sh(`service stop; echo ${leader#h} >$data/myid; start`), says: []string{`myid`}},
 		{code: doctor.ConfigInvalid, apache: true, cause: sh(mistype + `; restart`)},
-		{name: "config-mistyped", code: doctor.ConfigInvalid, severity: doctor.Warning, variant: true, cause: sh(mistype)},
+		{name: "config-mistyped", code: doctor.ConfigInvalid, severity: doctor.Warning, rotates: true, cause: sh(mistype)},
 		{name: "data-directories-swapped", report: "apache/zookeeper/pull/458",
 			cause: sh(`sed -i "s|^dataDir=.*|dataDir=$txns|; s|^dataLogDir=.*|dataLogDir=$data|" $config`), says: []string{`dataDir|dataLogDir`},
 			step: `dataDir`, repair: sh(`sed -i "s|^dataDir=.*|dataDir=$data|; s|^dataLogDir=.*|dataLogDir=$txns|" $config`)},
 		{name: "server-lines-gone", report: "jcustenborder/puppet-confluent/issues/84", code: doctor.Outside, apache: true,
 			cause: sh(`sed -i '/^server[.]/d' $config; restart`), says: []string{`zoo\.cfg|server\.|server lines|member|standalone`}, repair: copyMembers},
-		{name: "server-line-in-comment", report: "Yolean/kubernetes-kafka/issues/321", variant: true,
+		{name: "server-line-in-comment", report: "Yolean/kubernetes-kafka/issues/321", code: doctor.InventoryDiffs, whole: true,
 			cause: sh(`sed -i "/^server[.].*=$leader:/s/^/# the ensemble/" $config; grep -q "^# the ensembleserver" $config`),
 			says:  []string{`zoo\.cfg|server\.\d|member`}},
-		{name: "words-not-allowed", report: "influxdata/telegraf/issues/7169", variant: true,
+		{name: "words-not-allowed", report: "influxdata/telegraf/issues/7169", rotates: true,
 			cause: sh(`sed -i '/^4lw[.]commands[.]whitelist/d' $config; echo 4lw.commands.whitelist=srvr >>$config; restart`), says: []string{`4lw|whitelist`}},
 		{code: doctor.MembersDiffer, apache: true, whole: true, repair: copyMembers, cause: func(t *testing.T, s *scene) {
 			if s.run(t, `echo server.4=h4:2888:3888 >>$config; service stop; launch`, s.h); s.apache {
 				s.expect(doctor.CutOff, doctor.Error, s.h) // it waits for the fourth server
 			}
 		}},
-		{code: doctor.InventoryDiffs, whole: true, remains: true,
+		{code: doctor.InventoryDiffs, rotates: true, whole: true, remains: true,
 			cause: func(t *testing.T, s *scene) { s.Write(t, inv, kind{first: "maxSessionTimeout: 60000"}.inventory()) }},
 	}
 }
@@ -200,22 +202,22 @@ func dataFaults() []fault {
 	return []fault{
 		{name: "data-deleted", report: "4paradigm/OpenMLDB/issues/2121", code: filesGone,
 			cause: sh(`await rm -rf $data/version-2 $txns/version-2`), says: []string{`version-2|/var/lib/zkctl/zkdata`, gone}},
-		{name: "data-directories-deleted", code: filesGone, variant: true, cause: sh(`await rm -rf $data $txns`)},
-		{name: "open-log-deleted", code: filesGone, variant: true, cause: sh(`await sh -c "rm $txns/version-2/log.*"`)},
+		{name: "data-directories-deleted", code: filesGone, rotates: true, cause: sh(`await rm -rf $data $txns`)},
+		{name: "open-log-deleted", code: filesGone, rotates: true, cause: sh(`await sh -c "rm $txns/version-2/log.*"`)},
 		{name: "snapshots-cut-short", code: doctor.DataCorrupt, apache: true, // as after a power failure
 			cause: sh(`truncate -s -100 $data/version-2/snapshot.*; systemctl kill -s KILL $unit`)},
-		{name: "epoch-empty", code: doctor.DataCorrupt, variant: true, apache: true,
+		{name: "epoch-empty", code: doctor.DataCorrupt, rotates: true, apache: true,
 			cause: sh(`: >$data/version-2/currentEpoch; systemctl kill -s KILL $unit`)},
-		{name: "snapshots-deleted", report: "apache/zookeeper/pull/1069", variant: true,
+		{name: "snapshots-deleted", report: "apache/zookeeper/pull/1069", rotates: true,
 			cause: sh(`service stop; rm $data/version-2/snapshot.*; start`), says: []string{`snapshot`}},
-		{name: "log-damaged", report: "apache/zookeeper/pull/487", variant: true,
+		{name: "log-damaged", report: "apache/zookeeper/pull/487", rotates: true,
 			cause: sh(`await sh -c "$program znode create --servers $name -s /logged && ls $txns/version-2/log.*"
 service stop; printf damaged | dd of="$(ls -t $txns/version-2/log.* | head -n 1)" bs=1 seek=40 conv=notrunc; start`),
 			says: []string{`log\.[0-9a-f]+`, `damage|corrupt|checksum|CRC`}},
 		{name: "log-empty", report: "apache/zookeeper/pull/2141",
 			cause: sh(`zxid=$(srvr | sed -n 's/^Zxid: //p'); service stop
 runuser -u zookeeper -- touch $txns/version-2/log.$(printf %x $((zxid + 1))); start`), says: []string{`log\.[0-9a-f]+`}},
-		{name: "epoch-behind", report: "apache/zookeeper/pull/1109",
+		{name: "epoch-behind", report: "apache/zookeeper/pull/1109", rotates: true,
 			cause: sh(`service stop; printf 0 >$data/version-2/currentEpoch; start`), says: []string{`current.?Epoch`}},
 	}
 }
@@ -247,7 +249,7 @@ func networkFaults() []fault {
 		{name: "link-to-leader-lost", report: "etcd-io/etcd/issues/9552",
 			cause: sh(`firewall "ip saddr $(getent hosts $leader | cut -d " " -f 1) drop"; await not serves`),
 			says:  []string{`{leader}`, unreachable}, step: openFirewall + `|network|route|link`, repair: flush},
-		{name: "address-changed", report: "kubernetes/kubeadm/issues/3299", remains: true,
+		{name: "address-changed", report: "kubernetes/kubeadm/issues/3299", rotates: true, remains: true,
 			cause: sh(`ip addr flush dev eth0; ip addr add 10.77.0.99/24 dev eth0`), says: []string{`host|address|ssh`, unreachable},
 			step: `address|network`, repair: sh(`ip addr flush dev eth0; ip addr add "$(getent hosts $name | cut -d " " -f 1)/24" dev eth0`)},
 	}
@@ -259,14 +261,14 @@ func portFaults() []fault {
 	return []fault{
 		{name: "client-port-taken", report: "wurstmeister/kafka-docker/issues/394", code: doctor.PortInUse, apache: true,
 			cause: sh(`service stop; occupy 2181; start`), says: []string{`2181`, taken}},
-		{name: "election-port-taken", report: "etcd-io/etcd/issues/5688",
+		{name: "election-port-taken", report: "etcd-io/etcd/issues/5688", rotates: true,
 			cause: sh(`service stop; occupy 3888; start`), says: []string{`3888`, taken}, step: freePort, repair: free},
 		{code: doctor.PortOpen,
 			cause:  steps(onFirst, func(t *testing.T, s *scene) { s.apply(t, kind{first: "admin.serverAddress: 0.0.0.0"}) }),
 			repair: func(t *testing.T, s *scene) { s.Write(t, inv, s.inventory()) }},
 		{name: "quorum-port-taken", report: "caicloud/cyclone/issues/176", // a follower does not use it yet
 			cause: sh(`occupy 2888`), says: []string{`2888`, taken}, step: freePort, repair: free},
-		{name: "admin-port-taken", report: "bitnami/charts/issues/21328",
+		{name: "admin-port-taken", report: "bitnami/charts/issues/21328", rotates: true,
 			cause: sh(`service stop; occupy 8080; start`), says: []string{`8080`, taken}, step: freePort, repair: free},
 	}
 }
@@ -288,7 +290,7 @@ func clientFaults() []fault {
 			cause: clients(1, 5, oversized()), says: []string{clientAddress, `jute\.maxbuffer`}, step: fixClient, repair: stopClients},
 		{name: "client-from-the-future", report: "wurstmeister/kafka-docker/issues/315", past: true,
 			cause: clients(1, 5, fromTheFuture), says: []string{clientAddress, `zxid`}, step: fixClient, repair: stopClients},
-		{name: "http-on-client-port", report: "31z4/zookeeper-docker/issues/138", past: true,
+		{name: "http-on-client-port", report: "31z4/zookeeper-docker/issues/138", rotates: true, past: true,
 			cause: clients(1, 5, healthCheck), says: []string{clientAddress, `HTTP|protocol`}, step: fixClient, repair: stopClients},
 	}
 }
@@ -296,27 +298,27 @@ func clientFaults() []fault {
 // ownerFaults returns the faults of owners, modes and programs.
 func ownerFaults() []fault {
 	return []fault{
-		{code: doctor.CannotStart, apache: true, cause: func(t *testing.T, s *scene) {
+		{code: doctor.CannotStart, rotates: true, apache: true, cause: func(t *testing.T, s *scene) {
 			if s.run(t, `chown -R root:root $txns; chmod 700 $txns; restart`, s.h); s.apache { // only its log has the cause
 				s.expect(doctor.ServerFailed, doctor.Error, s.h)
 			}
 		}, repair: sh(`[ $unit != zookeeper ] || chown -R zookeeper:zookeeper $txns`)},
-		{name: "data-directory-of-root", report: "TOSIT-IO/tdp-collection/issues/754", variant: true,
+		{name: "data-directory-of-root", report: "TOSIT-IO/tdp-collection/issues/754", rotates: true,
 			cause: sh(`chown root:root $data/version-2`), says: []string{`zkdata/version-2`, denied}},
-		{name: "data-files-of-root", report: "AppScale/gts/pull/805", variant: true,
+		{name: "data-files-of-root", report: "AppScale/gts/pull/805", rotates: true,
 			cause: sh(`service stop; chown root:root $data/version-2/* $txns/version-2/*; chmod 600 $data/version-2/* $txns/version-2/*; start`),
 			says:  []string{`/var/lib/zkctl/zkdata`, denied}},
-		{name: "config-unreadable", report: "31z4/zookeeper-docker/pull/46", variant: true,
+		{name: "config-unreadable", report: "31z4/zookeeper-docker/pull/46", rotates: true,
 			cause: sh(`chown root:root $config; chmod 600 $config`), says: []string{`zoo\.cfg`, denied}},
-		{name: "log-directory-of-root", report: "codenvy/codenvy/issues/2021", variant: true,
+		{name: "log-directory-of-root", report: "codenvy/codenvy/issues/2021", rotates: true,
 			cause: sh(`chown -R root:root $logs`), says: []string{`/var/log/zkctl`, denied}},
-		{name: "log-directory-deleted", report: "evertrue/zookeeper-cookbook/pull/147", variant: true,
+		{name: "log-directory-deleted", report: "evertrue/zookeeper-cookbook/pull/147", rotates: true,
 			cause: sh(`rm -r $logs`), says: []string{`/var/log/zkctl`, gone}},
-		{name: "program-not-executable", report: "xiaoping378/k8s-deploy/pull/2", variant: true,
+		{name: "program-not-executable", report: "xiaoping378/k8s-deploy/pull/2", rotates: true,
 			cause: sh(`chmod 644 $program`), says: []string{`/usr/local/bin/zkctl`, `execut|mode|permission`}},
-		{name: "program-deleted", report: "kelseyhightower/kubernetes-the-hard-way/issues/833", variant: true,
+		{name: "program-deleted", report: "kelseyhightower/kubernetes-the-hard-way/issues/833", rotates: true,
 			cause: sh(`rm $program`), says: []string{`/usr/local/bin/zkctl`, gone}},
-		{name: "parent-directory-closed", report: "etcd-io/etcd/issues/7370",
+		{name: "parent-directory-closed", report: "etcd-io/etcd/issues/7370", code: doctor.CannotStart, severity: doctor.Warning,
 			cause: sh(`chown root:root $home; chmod 700 $home`), says: []string{`/var/lib/zkctl([^/]|$)`, denied}},
 		// The hosts share the clock of one kernel. Only the program that reads it differs.
 		{code: doctor.ClocksDiffer, report: "etcd-io/etcd/issues/7051", apache: true, repair: sh(`rm /usr/local/bin/date`),
@@ -330,15 +332,15 @@ func cronFaults() []fault {
 	return []fault{
 		{name: "cron-stopped", report: "spujadas/elk-docker/issues/60",
 			cause: sh(`/etc/init.d/cron stop`), says: []string{`cron`, `not run|stopped|no .*(daemon|process)`}},
-		{name: "cron-file-mode", report: "TIGRLab/admin/issues/817", variant: true,
+		{name: "cron-file-mode", report: "TIGRLab/admin/issues/817", rotates: true,
 			cause: sh(`chmod 664 $(purge_table)`), says: []string{`/etc/cron\.d/`, `mode|writ|permission`}},
-		{name: "cron-bad-line", report: "MTG/freesound/issues/677", variant: true, // cron ignores the whole table
+		{name: "cron-bad-line", report: "MTG/freesound/issues/677", rotates: true, // cron ignores the whole table
 			cause: sh(`echo "61 3 * * * root true" >>$(purge_table)`), says: []string{`/etc/cron\.d/`}},
-		{name: "cron-table-overwritten", report: "omega8cc/boa/issues/1093", variant: true,
+		{name: "cron-table-overwritten", report: "omega8cc/boa/issues/1093", rotates: true,
 			cause: sh(`echo "0 4 * * * root true" >$(purge_table)`), says: []string{`cron`, `purge`}},
 		{name: "cron-account-expired", report: "omega8cc/boa/issues/1093", // PAM refuses the job
 			cause: sh(`chage -d 1 -M 90 zookeeper`), says: []string{`zookeeper`, `expire`}},
-		{name: "stale-pid-file", report: "soabase/exhibitor/issues/174",
+		{name: "stale-pid-file", report: "soabase/exhibitor/issues/174", rotates: true,
 			cause: sh(`pid=$data/zookeeper_server.pid; kill -KILL $(cat $pid); await not listens 2181; sleep 3600 >/dev/null 2>&1 & echo $! >$pid`),
 			says:  []string{`pid|not run|kill|crash|died|dead|ended`}},
 	}

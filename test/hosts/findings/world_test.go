@@ -56,6 +56,7 @@ hosts:
 // options returns the hosts of the servers, and one more for the operator.
 func (k kind) options() testbed.Options {
 	o := testbed.Options{Hosts: 4, Flavour: testbed.Systemd, NoSync: !k.syncs}
+	o.Prepare = "sed -i /pam_systemd/d /etc/pam.d/common-session" // no fault is about logind, whose sessions make each login expensive
 	switch {
 	case k.cron:
 		o.Flavour = testbed.Plain
