@@ -28,7 +28,7 @@ func TestApache(t *testing.T) {
 		{"3.4", ensemble.Line34, []doctor.Code{doctor.DataCorrupt, doctor.MembersDiffer, doctor.LargeData}},
 	}
 	for i, r := range releases {
-		t.Run(r.line, func(t *testing.T) {
+		t.Run(r.line+"-line", func(t *testing.T) { // the bare numbers would all get the same system
 			t.Parallel()
 			w := &world{owner: t, kind: kind{apache: true, release: r.exact, top: "paths: {dataDir: /var/lib/zookeeper, dataLogDir: /var/lib/zookeeper}"}}
 			for j, f := range lists.Filter(faults(), func(f fault) bool { return f.apache }) {
@@ -100,5 +100,5 @@ chown -R zookeeper:zookeeper "$1" /var/log/zookeeper; systemctl daemon-reload; s
 			data, strings.Join(lines, "\n"), apacheLogging, apacheUnit, fmt.Sprint(i+1), apacheEnvironment)
 	}
 	w.Write(t, inv, w.inventory())
-	w.Healthy(t, inv)
+	w.settle(t, nil)
 }

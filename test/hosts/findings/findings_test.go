@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/lists"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/doctor"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/test/ensemble"
@@ -28,6 +29,11 @@ func TestMain(m *testing.M) {
 
 // notice is how long zkctl may take to name a fault from a report. Servers check some things only every few seconds.
 const notice = 6 * time.Second
+
+// examinations waits for an answer of doctor. One examination takes seconds of processor time, so the pauses are long.
+var examinations = testutil.Waiter{Limit: fixture.Patience, Pause: time.Second, Next: func(last, _ time.Duration) time.Duration {
+	return min(2*last, 10*time.Second)
+}}
 
 // An action changes the hosts or the clients of a scene.
 type action func(*testing.T, *scene)
@@ -165,7 +171,7 @@ func (s *scene) exactly(t *testing.T, f fault) []fixture.Finding {
 	}
 	slices.Sort(s.expected)
 	var d fixture.Diagnosis
-	eventually(t, "the finding", func() error {
+	examinations.NoError(t, "the finding", func() error {
 		d = s.Doctor(t, s.target...)
 		d.Findings = slices.DeleteFunc(d.Findings, flaps)
 		have, status := lists.Map(d.Findings, func(x fixture.Finding) string { return label(x.Code, x.Severity, x.On) }), 3
@@ -248,7 +254,7 @@ func (s *scene) follow(t *testing.T, f fault, found []fixture.Finding) {
 // settle waits until the ensemble is healthy, and doctor has no note and only excused findings. It reports whether it has none.
 func (w *world) settle(t *testing.T, excused func(fixture.Finding) bool) (spotless bool) {
 	t.Helper()
-	eventually(t, "no finding", func() error {
+	examinations.NoError(t, "no finding", func() error {
 		d := w.Doctor(t, "-i", inv)
 		if spotless = len(d.Findings) == 0; spotless && strings.Contains(fmt.Sprint(d.Notes), "and 128 writes") {
 			t.Log(d.Notes) // Apache also counts false digest mismatches
@@ -257,6 +263,9 @@ func (w *world) settle(t *testing.T, excused func(fixture.Finding) bool) (spotle
 		open := slices.ContainsFunc(d.Findings, func(x fixture.Finding) bool { return !flaps(x) && (excused == nil || !excused(x)) })
 		if open || spotless && d.Status != 0 || len(d.Notes) > 0 {
 			return fmt.Errorf("doctor exits %d\n%s%v", d.Status, d.Text(), d.Notes)
+		}
+		if w.apache { // status does not see their hosts, and so expects the inventory's servers of zkctl
+			return nil
 		}
 		if r := w.Zkctl(t, "status", "-i", inv); r.Code != 0 {
 			return errors.New(r.All())

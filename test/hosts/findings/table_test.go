@@ -31,13 +31,13 @@ const (
 	fixClient    = `client|application|10\.77\.0\.1\b`
 )
 
-// groups returns the table. A fault after which the hosts are given up, such as a harmless one, costs least at the end of its
-// group. world_test.go has the variables and functions of the scripts.
+// groups returns the table. With these names, about half of the faults get each system. A fault after which the hosts are given up,
+// such as a harmless one, costs least at the end of its group. world_test.go has the variables and functions of the scripts.
 func groups() []group {
 	return []group{
 		{"ensemble", kind{}, ensembleFaults()},
 		{"disks", kind{}, diskFaults()},
-		{"units", kind{}, unitFaults()},
+		{"systemd", kind{}, unitFaults()},
 		{"files", kind{}, fileFaults()},
 		{"data", kind{}, dataFaults()},
 		{"network", kind{}, networkFaults()},
@@ -276,8 +276,7 @@ func portFaults() []fault {
 // clientFaults returns the faults of clients.
 func clientFaults() []fault {
 	return []fault{
-		{name: "connections-leaked", report: "linkedin/kafka-monitor/issues/192", code: doctor.NearConnLimit, apache: true,
-			cause: clients(65, 60, idle), says: []string{clientAddress, `maxClientCnxns|connections`}, step: fixClient, repair: stopClients},
+		{code: doctor.NearConnLimit, apache: true, cause: clients(50, 50, idle), repair: stopClients},
 		{name: "open-files-used-up", report: "etcd-io/etcd/issues/12603", code: openfiles.Code, also: doctor.NearFileLimit,
 			cause: steps(sh(`drop_in LimitNOFILE=64; restart; await serves`), clients(58, 20, idle), func(_ *testing.T, s *scene) {
 				s.expect(openfiles.Code, doctor.Error, s.h)
@@ -288,6 +287,8 @@ func clientFaults() []fault {
 			cause: steps(onLeader, func(t *testing.T, s *scene) { s.Fill(t, 0, 900000, s.h) }), then: sh(`restart`)}, // a server remembers the request
 		{name: "request-too-large", report: "vipshop/Saturn/issues/745", code: doctor.Code(condition.ClientsDropped), past: true,
 			cause: clients(1, 5, oversized()), says: []string{clientAddress, `jute\.maxbuffer`}, step: fixClient, repair: stopClients},
+		{name: "connections-leaked", report: "linkedin/kafka-monitor/issues/192", rotates: true, past: true,
+			cause: clients(65, 60, idle), says: []string{clientAddress, `maxClientCnxns|connections`}, step: fixClient, repair: stopClients},
 		{name: "client-from-the-future", report: "wurstmeister/kafka-docker/issues/315", past: true,
 			cause: clients(1, 5, fromTheFuture), says: []string{clientAddress, `zxid`}, step: fixClient, repair: stopClients},
 		{name: "http-on-client-port", report: "31z4/zookeeper-docker/issues/138", rotates: true, past: true,

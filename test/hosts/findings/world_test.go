@@ -3,6 +3,7 @@ package findings
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -78,7 +79,7 @@ type world struct {
 	target []string   // tells doctor what to examine
 }
 
-// begin begins a case on a healthy ensemble.
+// begin begins a case on an ensemble that serves.
 func (w *world) begin(t *testing.T) *scene {
 	t.Helper()
 	if !w.sound {
@@ -87,7 +88,9 @@ func (w *world) begin(t *testing.T) *scene {
 		w.Fixture = w.Case(t)
 	}
 	w.sound, w.target = false, []string{"-i", inv}
-	status := w.Healthy(t, inv)
+	status := w.AwaitStatus(t, inv, "all servers to serve", func(s fixture.Status) bool {
+		return s.Leader != "" && !slices.ContainsFunc(w.Servers, func(h *testbed.Host) bool { return !s.Serves(h.Name) })
+	})
 	w.Fill(t, 5, 10, w.Servers...) // now each server has an open log
 	return &scene{world: w, leader: w.WithRole(status, "leader"), h: w.WithRole(status, "follower")}
 }
