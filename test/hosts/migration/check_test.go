@@ -22,6 +22,7 @@ func TestOwnLoginIsRefused(t *testing.T) {
 // A client with a wrong password visits a new server after its turn, when systemd reads the retired unit.
 func TestRefusedClientTakesAllServersBack(t *testing.T) {
 	sample.Long(t)
+	sample.Rotate(t, 0, 2) // with TestOnlyTLS
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, SASL: true}, before("systemctl",
 		`if [ "$1" = daemon-reload ] && [ -e /etc/zkctl/zoo.cfg ]; then ZKCTL_AUTH=sasl:app:wrong zkctl znode ls / --servers localhost >/dev/null 2>&1; fi`))
 	_, verify := j.Load(t)

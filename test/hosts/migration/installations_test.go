@@ -123,6 +123,7 @@ systemctl enable --now supervisor`)
 // Each server has a certificate of its own, and requires one of its clients and of the other servers.
 func TestOnlyTLS(t *testing.T) {
 	sample.Omit(t)
+	sample.Rotate(t, 1, 2) // with TestRefusedClientTakesAllServersBack
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39}, ":")
 	const request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "
 	authority := j.sh(request + "-subj /CN=ca -keyout - 2>/dev/null")

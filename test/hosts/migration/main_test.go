@@ -4,7 +4,7 @@
 // host, the units that depend on it, reboots, and the files that the way back must restore.
 //
 // The integration tier runs one case with one server. The others are in the samples, or run with ZKCTL_TEST_TIER=all. The seed
-// chooses which of the layouts, releases and public installations are migrated, unless ZKCTL_TEST_FULL is set.
+// chooses among the layouts, the releases, the public installations and similar cases, unless ZKCTL_TEST_FULL is set.
 package migration
 
 import (

@@ -13,8 +13,7 @@ import (
 	"github.com/zkctl/zkctl/test/testbed"
 )
 
-// layouts is the number of the tests in this file, which take turns.
-const layouts = 3
+const layouts = 3 // the tests in this file take turns
 
 // TestMigrateDebian has required SASL, JVM flags, a purge that keeps 30 snapshots, and units that depend on the server.
 func TestMigrateDebian(t *testing.T) {

@@ -36,6 +36,7 @@ func (j *journey) bindToLoopback() {
 
 func TestWordsStayClosed(t *testing.T) {
 	sample.Omit(t)
+	sample.Rotate(t, 0, 2) // with TestClientPortStaysOnLoopback
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Debian, Config: []string{"quorumListenOnAllIPs=true"}, Flags: []string{"-Djava.net.preferIPv4Stack=true"}},
 		"sed -i /whitelist/d /etc/zookeeper/conf/zoo.cfg; systemctl restart zookeeper")
 	j.adopt()
@@ -92,6 +93,7 @@ func TestOtherHostsEndNoSessions(t *testing.T) {
 
 func TestClientPortStaysOnLoopback(t *testing.T) {
 	sample.Omit(t)
+	sample.Rotate(t, 1, 2) // with TestWordsStayClosed
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Kafka39}, ":")
 	j.bindToLoopback()
 	succeed := func(commands ...string) {
