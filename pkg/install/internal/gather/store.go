@@ -25,6 +25,16 @@ type store struct {
 
 	open    map[question]func(context.Context) answer // looked up in this pass, but unknown
 	failure error                                     // the first one in this pass
+
+	atOnce func(read func(context.Context) answer) answer // see [OneByOne]; may be nil
+}
+
+type oneByOneKey struct{}
+
+// OneByOne returns a context in which a decision reads each fact when it needs it, and so makes a single pass. It is for
+// simulations, whose hosts answer faster than a pass runs.
+func OneByOne(ctx context.Context) context.Context {
+	return context.WithValue(ctx, oneByOneKey{}, true)
 }
 
 // A question identifies a fact.
@@ -49,6 +59,11 @@ func lookUp[T any](s *store, q question, read func(context.Context) (T, error)) 
 			}
 			return answer{value: value}
 		}
+	}
+	if !known && s.atOnce != nil {
+		a = s.atOnce(s.open[q])
+		s.answers[q] = a
+		delete(s.open, q)
 	}
 	s.Fail(a.err)
 	value, _ := a.value.(T)
@@ -90,7 +105,10 @@ func (s *store) Decide(ctx context.Context, think ...func()) error {
 	if !s.keeps {
 		s.answers = make(map[question]answer)
 	}
-	defer func() { s.open = nil }()
+	if ctx.Value(oneByOneKey{}) != nil {
+		s.atOnce = func(read func(context.Context) answer) answer { return read(ctx) }
+	}
+	defer func() { s.open, s.atOnce = nil, nil }()
 	for {
 		s.open, s.failure = make(map[question]func(context.Context) answer), nil
 		for _, f := range think {
