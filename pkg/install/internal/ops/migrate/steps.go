@@ -86,6 +86,10 @@ func (mg *Migrator) forwardSteps() []ops.Step {
 		{Name: spec.MigrationStep, Plan: mg.after(func(p *ops.Planner, v inventory.Server) {
 			setup.WriteMigration(p, v, mg.Servers[v.Name].Record.In(migrate.Migrated), "note the end of its turn")
 		})},
+		{Name: spec.PurgeStep, Plan: mg.withoutTurn(service.Purge)},
+		{Name: spec.BackupStep, Plan: mg.withoutTurn(service.Backup)},
+		{Name: spec.SystemdStep, Plan: mg.withoutTurn(service.ReloadSchedules)},
+		{Name: spec.TrialStep, Plan: mg.withoutTurn(service.Trial)},
 	}
 }
 
@@ -133,13 +137,13 @@ func (mg *Migrator) after(do ops.ServerStep) func(*ops.Planner) {
 	})
 }
 
-// withoutTurn returns a step for the chosen servers that are Apache's already. An interrupted run can leave the program on their
+// withoutTurn returns a step for the chosen servers that have their new engine already. An interrupted run can leave the program on their
 // hosts without a record, or a schedule without its trial. Its changes are made last, because a fault there, such as a full disk,
-// must not keep the other servers from going back.
+// must not keep the other servers from their turns.
 func (mg *Migrator) withoutTurn(do ops.ServerStep) func(*ops.Planner) {
 	return ops.EachServer(func(p *ops.Planner, v inventory.Server) {
 		one, first := mg.Servers[v.Name], len(p.Out.Changes)
-		if v.Engine = mg.To; one.Action == migrate.Nothing && one.State.Engine == mg.To && p.Hosts.Chosen(v) && canSchedule(p.Machine, v) {
+		if v.Engine = mg.To; one.Action == migrate.Nothing && one.State.Engine == mg.To && p.Hosts.Chosen(v) && mg.needsSchedules(p.Machine, v) {
 			do(p, v)
 		}
 		for i := first; i < len(p.Out.Changes); i++ {
@@ -148,9 +152,12 @@ func (mg *Migrator) withoutTurn(do ops.ServerStep) func(*ops.Planner) {
 	})
 }
 
-// canSchedule reports whether a host has the program, and an installation of Apache ZooKeeper that can be read. A broken one must not
-// keep the other servers from going back.
-func canSchedule(m *gather.Machine, v inventory.Server) bool {
+// needsSchedules reports whether the jobs of zkctl's server await their trial. On the way back, it reports whether a host has the
+// program, and an installation of Apache ZooKeeper that can be read. A broken one must not keep the other servers from going back.
+func (mg *Migrator) needsSchedules(m *gather.Machine, v inventory.Server) bool {
+	if !mg.Back {
+		return m.AnyExists(spec.UntriedFile(v))
+	}
 	return m.AnyExists(v.Paths.Binary) && m.Try(func() {
 		_, err := gather.ForApachePurge(m.StoppedApache(v), v)
 		m.Fail(err)
