@@ -146,6 +146,8 @@ func RollbackJob(target string) ops.Job {
 			if target != "" && h.Previous != nil { // a second rollback must not go back further
 				p.Out.Files = append(p.Out.Files, dst, spec.Staged(dst))
 				p.Add("", fmt.Sprintf("remove %s %s, because this host goes back no further", spec.Previous(dst), h.Previous), action.Remove(spec.Previous(dst)))
+			} else if file := spec.Staged(dst); p.Machine.AnyExists(file) {
+				p.Add("", "remove "+file+", which an interrupted run has left", action.Remove(file))
 			}
 		case h.Previous == nil || p.Machine.Sum(spec.Previous(dst)) != target:
 			p.Fail(plan.ChangedMeanwhile(p.Machine.Name, "another version of zkctl"))
