@@ -16,7 +16,10 @@ import (
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
+	"github.com/zkctl/zkctl/pkg/install/internal/execute"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
+	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/risk"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
@@ -215,8 +218,12 @@ func (s *Session) PlanReconfig(ctx context.Context, creds Credentials) (Reconfig
 	return r, checkJoiners(list, servers, statuses)
 }
 
-// ApplyReconfig changes the member list and returns when the change is in force.
+// ApplyReconfig changes the member list and returns when the change is in force. If r is empty, it only records the end of a
+// reconfiguration that was interrupted after its request.
 func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentials) error {
+	if r.Empty() {
+		return s.finishReconfig(ctx)
+	}
 	request := func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, reconfigPatience)
 		defer cancel()
@@ -229,4 +236,20 @@ func (s *Session) ApplyReconfig(ctx context.Context, r Reconfig, creds Credentia
 			func() (Reconfig, error) { return s.PlanReconfig(ctx, creds) })
 	}
 	return s.locks.While(ctx, func() error { return s.recorded(ctx, r.what(), request) })
+}
+
+// finishReconfig marks the last revision as done on all hosts, if a reconfiguration has made it from the session's inventory.
+func (s *Session) finishReconfig(ctx context.Context) error {
+	all := s.gate.Identity.Revisions
+	if len(all) == 0 || gather.Operation(all[len(all)-1].Command) != "reconfig" {
+		return nil
+	}
+	own, err := s.gate.RevisionOf(s.opts.Inventory)
+	if err != nil {
+		return err
+	}
+	if same, err := record.Same(all[len(all)-1], own); err != nil || !same {
+		return err
+	}
+	return s.locks.While(ctx, func() error { return s.execution().Recording(ctx, execute.Applies, nil, func() error { return nil }) })
 }

@@ -60,11 +60,11 @@ func (o *reconfigOptions) steps(ctx context.Context, s *hostrun.Session, credent
 		if err := o.Approve(ctx, s, "Change the members?"); err != nil {
 			return err
 		}
-		if err := s.ApplyReconfig(ctx, report.Plan, credentials); err != nil {
-			return err
-		}
-		report.Changed = true
 	}
+	if err := s.ApplyReconfig(ctx, report.Plan, credentials); err != nil {
+		return err
+	}
+	report.Changed = !report.Plan.Empty()
 	report.Status, err = o.Verify(ctx, s)
 	return cmp.Or(err, s.ReportUnreachable())
 }
