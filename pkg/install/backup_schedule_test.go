@@ -12,11 +12,13 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/ops"
 	"github.com/zkctl/zkctl/pkg/install/internal/ops/service"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A server reads its job only every few seconds. The status after the removal of a job must not call that job overdue.
 func TestOverdueBackupRemoved(t *testing.T) {
 	testutil.Repeating(t)
+	sample.Omit(t)
 	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
 	job := backupjob.Job{Ensemble: v.Ensemble, Server: v.Name, ID: v.ID, Config: spec.ConfigOf(v), Cron: "0 * * * *", Keep: 1,

@@ -20,6 +20,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/pkg/server/inspect"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // orderedWriter creates /w1, /w2 and so on, one after another.
@@ -88,6 +89,7 @@ func mustRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 // ensemble, and into a new one. An interrupted restore leaves servers that do not serve a mixture, and is finished by the
 // next one.
 func TestBackupAndRestore(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	inv, _, _ := installLocal(t, 3)
 	servers := session(t, inv, nil).Servers()
@@ -177,7 +179,7 @@ func testPartOfRestore(t *testing.T, inv *inventory.Inventory, b Backup) {
 // A restore can be interrupted after any step, and the next run completes it.
 func TestInterruptedRestore(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	inv, _, _ := installLocal(t, 1)
 	v := session(t, inv, nil).Servers()[0]
 	must(t, createZnode(t, v, "/kept"))

@@ -6,10 +6,15 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // A removal stops a server whose data directory was deleted, and the pid file with it. An installation restarts it.
 func TestUninstallWithoutDataDirectory(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	inv, _, _ := installLocal(t, 1)
 	s := session(t, inv, nil)
 	v := s.Servers()[0]

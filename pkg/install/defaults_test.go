@@ -17,6 +17,7 @@ import (
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/server/condition"
 	"github.com/zkctl/zkctl/pkg/server/proto"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // bootEmptied deletes the data of stopped servers, and starts them as their hosts would.
@@ -35,6 +36,7 @@ func bootEmptied(t *testing.T, dir string, n int) {
 
 func TestEmptiedServersFoundNoEnsemble(t *testing.T) {
 	testutil.Long(t, "waits until servers give up their search")
+	sample.Omit(t)
 	t.Parallel()
 	waits := func(m fourletter.Member) bool {
 		return slices.ContainsFunc(m.Conditions, func(c condition.Condition) bool { return c.Code == condition.WaitsForVoters })
@@ -58,6 +60,7 @@ func TestEmptiedServersFoundNoEnsemble(t *testing.T) {
 
 // Members that have only their logs left are alike. Nothing may advise deleting the data of all but one.
 func TestOnlyTheLogsAreLeft(t *testing.T) {
+	sample.Omit(t)
 	t.Parallel()
 	inv, dir, ports := installLocal(t, 3)
 	must(t, errOf(zkclient.Visit(t, client.Config{Servers: []string{fmt.Sprint("127.0.0.1:", ports[0])}}).Create(t.Context(), "/a", nil)))
@@ -73,6 +76,7 @@ func TestOnlyTheLogsAreLeft(t *testing.T) {
 
 // An ensemble gets the default enforceQuota, but not while that would stop an application.
 func TestHardQuotasOfAnExistingEnsemble(t *testing.T) {
+	sample.Omit(t)
 	t.Parallel()
 	dir, ports := t.TempDir(), freePorts(t, 3)
 	inv := localInventory(t, dir, 1, ports, "")
@@ -97,6 +101,7 @@ func TestHardQuotasOfAnExistingEnsemble(t *testing.T) {
 
 // The new servers cannot tell a standalone server without any transaction from an emptied one.
 func TestUnusedServerGetsMembers(t *testing.T) {
+	sample.Omit(t)
 	t.Parallel()
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	three := localInventory(t, dir, 3, ports, "")

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/test/need"
@@ -16,9 +17,7 @@ import (
 // they have restarted, also if an earlier run was interrupted and the server has restarted since, or is down.
 func TestVoterBecomesObserver(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("it starts several servers again and again")
-	}
+	testutil.Repeating(t)
 	for _, tc := range []struct {
 		name, leaves string
 		of           int // how many voters there are; the last one leads
@@ -34,7 +33,7 @@ func TestVoterBecomesObserver(t *testing.T) {
 		{name: "a follower, and all are down meanwhile", leaves: "zk1", of: 4, interrupted: true, action: StopServers},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			sample.Case(t, t.Name() == "TestVoterBecomesObserver/the_leader")
+			sample.Omit(t)
 			dir, ports, config := t.TempDir(), freePorts(t, 3*tc.of), "  standaloneEnabled: \"false\"\n"
 			before, after := localInventory(t, dir, tc.of, ports, config), localInventory(t, dir, tc.of, ports, config)
 			after.Hosts[slices.IndexFunc(after.Hosts, func(h inventory.Host) bool { return h.Name == tc.leaves })].Role = inventory.Observer

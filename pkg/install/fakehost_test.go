@@ -158,12 +158,12 @@ func (h *fakeHost) ReadDir(_ context.Context, p string) ([]transport.FileInfo, e
 		return nil, err
 	}
 	var out []transport.FileInfo
-	for _, c := range slices.Sorted(maps.Keys(h.files)) {
-		if c != "/" && path.Dir(c) == p {
-			f := h.files[c]
+	for c, f := range h.files {
+		if c != "/" && strings.HasPrefix(c, p) && path.Dir(c) == p {
 			out = append(out, transport.FileInfo{Name: path.Base(c), Size: int64(len(f.data)), Mode: f.mode, Owner: f.owner, Group: f.group})
 		}
 	}
+	slices.SortFunc(out, func(a, b transport.FileInfo) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

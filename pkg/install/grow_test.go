@@ -46,7 +46,7 @@ func TestOnlyMemberGrows(t *testing.T) {
 // The last of two members serves alone. The other one can return, and gets the later writes.
 func TestOnlyMemberRemains(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	two := localInventory(t, t.TempDir(), 2, freePorts(t, 6), neverStandalone)
 	one := without(two, "zk2")
 	uninstallAtEnd(t, two)
@@ -93,7 +93,7 @@ func onHost(t *testing.T, v inventory.Server, command string) {
 // A standalone server grows to an ensemble of three, shrinks to one and grows again. No acknowledged data may be lost.
 func TestGrowAndShrink(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	three := localInventory(t, dir, 3, ports, "")
 	two, one := without(three, "zk3"), without(without(three, "zk3"), "zk2")
@@ -135,7 +135,7 @@ func mustBeHealthy(t *testing.T, inv *inventory.Inventory) {
 
 // This replaces one host with another. While the old server still runs and leads, that is refused.
 func TestReplaceHost(t *testing.T) {
-	need.Integration(t)
+	sample.Omit(t)
 	dir, ports := t.TempDir(), freePorts(t, 12)
 	four := localInventory(t, dir, 4, ports, "")
 	three := without(four, "zk4")
@@ -173,9 +173,6 @@ func TestReplaceHost(t *testing.T) {
 func TestGrowthInterrupted(t *testing.T) {
 	testutil.Repeating(t)
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("it starts three servers again and again")
-	}
 	// The cut is when the starts of the new servers were recorded but not made, or when they have started: after the zoo.cfg
 	// of the first server was written, after it stopped, or after its record was written. With reboot, it then starts by itself,
 	// and the servers in down stop later. With changed, the next run has another setting, so it restarts the new servers too.
@@ -199,7 +196,7 @@ func TestGrowthInterrupted(t *testing.T) {
 		"only member changed":   {cut: 5, config: neverStandalone, changed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sample.Case(t, t.Name() == "TestGrowthInterrupted/rebooted")
+			sample.Omit(t)
 			dir, ports := t.TempDir(), freePorts(t, 9)
 			three := localInventory(t, dir, 3, ports, tc.config)
 			one := without(without(three, "zk3"), "zk2")

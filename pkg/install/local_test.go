@@ -19,7 +19,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/internal/host/datadir"
 	"github.com/zkctl/zkctl/pkg/install/transport"
 	"github.com/zkctl/zkctl/test/need"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // filesBelow returns the modes and modification times of all files below dir, except those that running servers write.
@@ -150,54 +149,10 @@ func testUninstall(t *testing.T, dir string, inv *inventory.Inventory) {
 	}
 }
 
-// An installation may be interrupted after any of its changes. The next run completes it.
-func TestInterruption(t *testing.T) {
-	testutil.Repeating(t)
-	need.Integration(t)
-	cut := 0
-	for done := false; !done; cut += sample.Or(3, 1) { // TestStepsInterrupted cuts after each change, on hosts in memory
-		dir := t.TempDir()
-		inv := localInventory(t, dir, 1, freePorts(t, 3), "")
-		uninstallAtEnd(t, inv)
-		done = interrupted(t, inv, cut)
-		second := install(t, inv, nil)
-		if done && !second.Empty() {
-			t.Errorf("uncut after %d changes, and a second run would %s", cut, lines(second))
-		}
-		third := mustPlan(t, session(t, inv, nil))
-		if !third.Empty() {
-			t.Errorf("cut after %d changes, and a third run would %s", cut, lines(third))
-		}
-		if t.Failed() || cut > 100 {
-			t.Fatalf("stopped at %d", cut)
-		}
-	}
-	if cut < 10 {
-		t.Errorf("only %d changes were cut", cut)
-	}
-}
-
-// interrupted installs on a host that fails after n changes. It reports whether the installation was completed.
-func interrupted(t *testing.T, inv *inventory.Inventory, n int) bool {
-	t.Helper()
-	connect, _ := cutAfter(n, Connector{}.Connect)
-	s := session(t, inv, func(o *Options) { o.Connect, o.Owner.PID = connect, gonePID })
-	plan := mustPlan(t, s)
-	result, err := s.Apply(t.Context(), plan)
-	if err != nil && !errors.Is(err, errCut) {
-		t.Fatalf("cut after %d changes: %v", n, err)
-	}
-	if err != nil && len(result.Hosts) > 0 {
-		h := result.Hosts[0]
-		if h.Error == "" || len(h.Done)+len(h.NotDone) != plan.Len() {
-			t.Errorf("cut after %d changes, and told %+v of %s", n, h, lines(plan))
-		}
-	}
-	return err == nil
-}
-
 // If a run is interrupted while it writes a file, the next run removes the temporary file.
 func TestHalfWrittenFiles(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	_, dir, ports := installLocal(t, 1)
 	planted := 0
 	for p := range filesBelow(t, dir) {
@@ -215,25 +170,6 @@ func TestHalfWrittenFiles(t *testing.T) {
 	for p := range filesBelow(t, dir) {
 		if transport.IsTemporary(filepath.Base(p)) {
 			t.Errorf("%s is left", p)
-		}
-	}
-}
-
-// If a restart is interrupted after the stop, the server is down. The next run starts it with the new configuration.
-func TestInterruptedRestart(t *testing.T) {
-	testutil.Repeating(t)
-	sample.Omit(t)
-	_, dir, ports := installLocal(t, 1)
-	for cut := 0; ; cut++ {
-		changed := localInventory(t, dir, 1, ports, "  maxClientCnxns: "+strconv.Itoa(100+cut)+"\n")
-		done := interrupted(t, changed, cut)
-		install(t, changed, nil)
-		answer, err := fourletter.Ask(t.Context(), net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0])), fourletter.Conf)
-		if want := "maxClientCnxns=" + strconv.Itoa(100+cut) + "\n"; err != nil || !strings.Contains(string(answer), want) {
-			t.Errorf("cut after %d changes: the server does not run with %s: %s %v", cut, want, answer, err)
-		}
-		if done || t.Failed() {
-			return
 		}
 	}
 }

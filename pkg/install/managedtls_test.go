@@ -130,6 +130,7 @@ func TestManagedTLSInterrupted(t *testing.T) {
 // A new ensemble starts with TLS. Its certificates are renewed without a restart, a host whose directories have its name
 // can be renamed, and nothing is left after the removal.
 func TestNewEnsembleWithManagedTLS(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	dir, ports := t.TempDir(), freePorts(t, 9)
 	inv := withTLS(t, dir, ports, true)

@@ -19,6 +19,7 @@ import (
 	serverevents "github.com/zkctl/zkctl/pkg/server/events"
 	"github.com/zkctl/zkctl/pkg/server/proto"
 	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // createZnode creates a znode through a server of the inventory.
@@ -57,7 +58,7 @@ func elsewhere(inv *inventory.Inventory, dataDir, dataLogDir string) *inventory.
 // back. A move may be interrupted at any point, and the next run completes it.
 func TestDataMove(t *testing.T) {
 	testutil.Repeating(t)
-	need.Integration(t)
+	sample.Omit(t)
 	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
 	must(t, createZnode(t, v, "/kept"))
@@ -122,6 +123,8 @@ func TestDataMoveKeepsOtherData(t *testing.T) {
 
 // If the data cannot be copied, the server continues with the old directories.
 func TestDataMoveFails(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	inv, dir, _ := installLocal(t, 1)
 	v := serverOf(t, inv, "zk1")
 	must(t, createZnode(t, v, "/kept"))
@@ -163,8 +166,7 @@ func withoutService(t *testing.T, dir string, n int, ports []int) *inventory.Inv
 
 // TestOtherPaths changes the paths of one installation in several ways, and returns to the first ones each time.
 func TestOtherPaths(t *testing.T) {
-	testutil.NoRace(t)
-	need.Integration(t)
+	sample.Omit(t)
 	ports := freePorts(t, 3)
 	first, second, bad := withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports), withoutService(t, t.TempDir(), 1, ports)
 	second.Paths.Binary = first.Paths.Binary

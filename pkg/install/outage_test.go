@@ -43,9 +43,7 @@ func (h hookedHost) Run(ctx context.Context, cmd transport.Command) (transport.R
 // TestMaintenance of test/hosts/e2e for a reboot.
 func TestVoterDiesDuringTurn(t *testing.T) {
 	need.Integration(t)
-	if testing.Short() {
-		t.Skip("it starts several servers again and again")
-	}
+	testutil.Repeating(t)
 	restart := func(s *Session, ctx context.Context) (Plan, error) { return s.PlanAction(ctx, RestartServers) }
 	for name, plan := range map[string]planFunc{
 		"restart":  restart,
@@ -54,7 +52,7 @@ func TestVoterDiesDuringTurn(t *testing.T) {
 		"upgrade":  (*Session).PlanUpgrade,
 	} {
 		t.Run(name, func(t *testing.T) {
-			sample.Case(t, name == "restart")
+			sample.Omit(t)
 			inv, _, _ := installLocal(t, 3)
 			outages := 0
 			for n, killed := 1, true; killed; n++ {
@@ -149,7 +147,7 @@ func listens(v inventory.Server) bool {
 
 // One server of three is down while a run waits for all.
 func TestWaitForEndedProcess(t *testing.T) {
-	need.Integration(t)
+	sample.Omit(t)
 	inv, _, _ := installLocal(t, 3)
 	s := session(t, inv, only("zk2"))
 	mustApply(t, s, mustPlanAction(t, s, StopServers))

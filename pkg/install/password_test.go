@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 var (
@@ -177,6 +178,7 @@ func TestDefaultsOfZooCfg(t *testing.T) {
 // An operator's own JAAS file has the clients, and the servers keep their password beside it.
 func TestGeneratedPasswordBesideOwnLogins(t *testing.T) {
 	testutil.Repeating(t)
+	sample.Omit(t)
 	t.Parallel()
 	inv, dir, ports := installLocal(t, 3)
 	conf := filepath.Join(dir, "zk1", "conf", "zoo.cfg")

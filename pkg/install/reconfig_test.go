@@ -18,7 +18,6 @@ import (
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/server/config"
 	"github.com/zkctl/zkctl/pkg/server/proto"
-	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -38,8 +37,7 @@ func without(inv *inventory.Inventory, name string) *inventory.Inventory {
 // This changes the membership of an ensemble with reconfigEnabled to that of the inventory. Servers are added and
 // removed, including the leader. A new installation afterwards has nothing to do.
 func TestReconfig(t *testing.T) {
-	testutil.NoRace(t)
-	need.Integration(t)
+	sample.Omit(t)
 	dir, ports := t.TempDir(), freePorts(t, 15)
 	settings := fmt.Sprintf("  reconfigEnabled: true\n  DigestAuthenticationProvider.superDigest: %q\n", superUser("pw"))
 	three, five := localInventory(t, dir, 3, ports, settings), localInventory(t, dir, 5, ports, settings)

@@ -9,11 +9,11 @@ import (
 
 	"github.com/zkctl/zkctl/pkg/client"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 func TestPlanCountsReconnects(t *testing.T) {
-	need.Integration(t)
+	sample.Omit(t)
 	inv, _, _ := installLocal(t, 3)
 	closes := true
 	expect := func(want string, action Action, only ...string) {

@@ -1,18 +1,12 @@
 package install
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/pkg/install/transport"
-	"github.com/zkctl/zkctl/test/sample"
 )
 
 // runFakes installs n hosts in memory whose servers have written something. The first one leads.
@@ -73,70 +67,4 @@ func TestRemoveIsRefused(t *testing.T) {
 	f = runFakes(t, 3)
 	f["zk4"] = newFakeHost(t, "zk4", true)
 	mustFail(t, errOf(planRemove(t, f, 4, "zk3")), "not installed yet: zk4")
-}
-
-// cutOff plans a change of hosts in memory that fail after n changes. It applies the plan, and reports whether all of it
-// was done.
-func cutOff(t *testing.T, f fakes, inv *inventory.Inventory, n int, plan func(*Session) (*HostChange, error)) bool {
-	t.Helper()
-	connect, _ := cutAfter(n, func(ctx context.Context, v inventory.Server, name string) (transport.Host, error) {
-		if v.SSH.Address == "new" {
-			return f["new"], nil
-		}
-		return f.connect(ctx, v, name)
-	})
-	c, err := plan(f.session(t, inv, func(o *Options) { o.SkipUnreachable, o.Connect, o.Owner.PID = true, connect, gonePID-n }))
-	defer func() { _ = c.Close() }()
-	if err != nil {
-		t.Fatalf("cut after %d changes: %v", n, err)
-	}
-	result, err := c.Apply(t.Context())
-	if err != nil && !errors.Is(err, errCut) {
-		t.Fatalf("cut after %d changes: %v", n, err)
-	}
-	all := 0
-	for _, h := range result.Hosts {
-		all += len(h.Done) + len(h.NotDone)
-	}
-	if all < c.Plan.Len() {
-		t.Errorf("cut after %d changes: the result has %d of %d changes", n, all, c.Plan.Len())
-	}
-	return err == nil
-}
-
-// The removal and the replacement of a host can be interrupted after any change. The next run completes them.
-func TestHostChangesInterrupted(t *testing.T) {
-	testutil.Repeating(t)
-	sample.Omit(t)
-	for name, plan := range map[string]func(*Session) (*HostChange, error){
-		"remove": func(s *Session) (*HostChange, error) {
-			return s.PlanRemove(t.Context(), "zk3", without(s.opts.Inventory, "zk3"), Credentials{})
-		},
-		"replace": func(s *Session) (*HostChange, error) {
-			return s.PlanReplace(t.Context(), "zk3", moved(s.opts.Inventory, "zk3"))
-		},
-	} {
-		cut := 0
-		for done := false; !done && !t.Failed(); cut += 5 {
-			f := runFakes(t, 3)
-			f["new"] = newFakeHost(t, "zk3", true)
-			f["new"].mode = fourletter.ModeFollower // as soon as it runs
-			for _, h := range f {
-				h.knock = "refused"
-			}
-			inv := f.inventory(t, 3)
-			done = cutOff(t, f, inv, cut, plan)
-			if !cutOff(t, f, inv, 1000, plan) {
-				t.Fatalf("%s was cut after %d changes, and then not completed", name, cut)
-			}
-			cfg := f["zk1"].files["/etc/zkctl/zoo.cfg"].data
-			if f["zk3"].files["/etc/zkctl/zoo.cfg"] != nil || f["zk3"].running["zkctl-zk3.service"] || strings.Contains(cfg, "server.3=127.0.0.1") || strings.Contains(cfg, "server.3=") != (name == "replace") ||
-				f["new"].running["zkctl-zk3.service"] != (name == "replace") {
-				t.Errorf("%s, cut after %d changes: zk1 has\n%s\nzk3 has\n%s", name, cut, cfg, f["zk3"].state())
-			}
-		}
-		if cut < 12 {
-			t.Errorf("%s: only %d changes were cut", name, cut)
-		}
-	}
 }

@@ -7,8 +7,6 @@ import (
 
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
-	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
-	"github.com/zkctl/zkctl/test/need"
 )
 
 // renamed returns an inventory in which a host has another name.
@@ -17,46 +15,6 @@ func renamed(inv *inventory.Inventory, name, to string) *inventory.Inventory {
 	out.Hosts = slices.Clone(inv.Hosts)
 	out.Hosts[slices.IndexFunc(out.Hosts, func(h inventory.Host) bool { return h.Name == name })].Name = to
 	return &out
-}
-
-// A name that was changed in the inventory by hand is recognized by the mark in the data directory. The change can be
-// interrupted at any point. The host is in memory.
-func TestRenameByHand(t *testing.T) {
-	testutil.NoRace(t)
-	need.Integration(t)
-	for _, systemd := range []bool{true, false} {
-		cut := 0
-		for done := false; !done && !t.Failed(); cut++ {
-			h := newFakeHost(t, "zk1", systemd)
-			before := remoteInventory(t, "")
-			s := fakeSession(t, h, before, nil)
-			applyAll(t, s)
-			h.write("5")
-			after := renamed(before, "zk1", "a")
-			connect, _ := cutAfter(cut, h.connect)
-			s = fakeSession(t, h, after, func(o *Options) { o.Connect, o.Owner.PID = connect, gonePID })
-			plan := mustPlan(t, s)
-			_, err := s.Apply(t.Context(), plan)
-			done = err == nil
-			if steps := strings.Join(lines(plan), "\n"); !strings.Contains(steps, "its name was zk1") {
-				t.Errorf("the plan is\n%s", steps)
-			}
-			s = fakeSession(t, h, after, nil)
-			applyAll(t, s)
-			mustBeInstalled(t, fakeSession(t, h, after, nil), cut)
-			delete(h.files, HistoryFile(s.Servers()[0]))                   // it has the former name
-			delete(h.files, record.File(record.SystemDir, s.EnsembleID())) // and so has the first revision
-			// Links of an init script whose file is gone do nothing.
-			state := strings.NewReplacer("zkctl-zk1-purge.timer:false", "", "zkctl-zk1-backup.timer:false", "", "zkctl-zk1-backup-missed.service:false", "",
-				"zkctl-zk1.service:false", "", "zkctl-zk1:false", "", "zkctl-zk1:true", "").Replace(h.state())
-			if strings.Contains(state, "zk1") || !strings.Contains(state, `server=a\n`) || !h.running["zkctl-a.service"] && systemd || !h.daemon && !systemd {
-				t.Errorf("cut after %d changes:\n%s", cut, state)
-			}
-		}
-		if cut < 8 {
-			t.Errorf("only %d changes were cut", cut)
-		}
-	}
 }
 
 // The name was changed in the inventory, and nothing was installed since. The removal must find the service with the

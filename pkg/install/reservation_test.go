@@ -15,7 +15,7 @@ import (
 	"github.com/zkctl/zkctl/pkg/client"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/pkg/install/problem"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 // A tool reserves servers of an ensemble on this machine.
@@ -58,7 +58,7 @@ func beginsRestart(e Event) bool {
 }
 
 func TestRollsAndReservations(t *testing.T) {
-	need.Integration(t)
+	sample.Omit(t)
 	inv, _, _ := installLocal(t, 3)
 	zk1 := reservation.Reservation{Server: "zk1", ID: 1, Until: time.Now().Add(time.Hour)}
 	for _, step := range []struct {

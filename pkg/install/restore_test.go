@@ -19,6 +19,7 @@ import (
 
 // An ensemble starts with a snapshot that was restored on two of its three servers, as described in docs/backup.md.
 func TestRestoreOnMajority(t *testing.T) {
+	testutil.NoRace(t)
 	need.Integration(t)
 	inv, _, _ := installLocal(t, 3)
 	must(t, createZnode(t, serverOf(t, inv, "zk1"), "/kept"))

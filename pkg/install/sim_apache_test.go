@@ -41,12 +41,12 @@ func (h *simHost) runApache(argv []string) (out string, known bool) {
 	case argv[0] == "/bin/sh" && len(argv) == 4: // no unit depends on it
 	case slices.Contains(argv, gather.AddressScript):
 	case script("$1 is gone"):
-		if err := h.Rename(h.t.Context(), argv[4], argv[5]); err != nil {
+		if err := h.Rename(h.t.Context(), argv[4], argv[5]); err != nil && h.text(argv[5]) == "" {
 			h.t.Error(err)
 		}
 	case argv[0] == "readlink":
 		out = argv[len(argv)-1]
-	case script("SASL authentication failed"): // the log has no refused login
+	case script("SASL authentication failed"), script("Exiting JVM"): // the logs have no refused login and no error
 	case script("echo missing"), script("the jar of ZooKeeper"): // its programs exist
 	case slices.Contains(argv, datacopy.Command):
 		var r datacopy.Request
@@ -99,7 +99,7 @@ func (u simSetup) migrated(c simCommand) simSetup {
 		case c.has("--back"):
 			u = u.edited("+back-" + name)
 		default:
-			u = u.edited("+migrated-" + name)
+			u = u.edited("^back-"+name, "+migrated-"+name)
 		}
 	}
 	return u

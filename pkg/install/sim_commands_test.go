@@ -14,6 +14,7 @@ import (
 	"github.com/zkctl/zkctl/internal/route"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/authority"
+	"github.com/zkctl/zkctl/pkg/install/internal/gather"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 )
 
@@ -40,6 +41,7 @@ type simAnswer struct {
 	err      error
 	findings []Finding
 	recovery *Recovery
+	apply    func(context.Context) (Result, error) // nil for Session.Apply
 }
 
 func (w simWorld) options(c simCommand) Options {
@@ -90,6 +92,9 @@ func (w simWorld) mustApply(line string) {
 func (w simWorld) inSession(line string, accepted func(context.Context, *Session, simAnswer)) simAnswer {
 	ctx, cancel := context.WithCancel(route.WithNetwork(w.t.Context(), w.dial))
 	defer cancel()
+	if w.oneByOne {
+		ctx = gather.OneByOne(ctx)
+	}
 	c := simCommand(strings.Fields(line))
 	if name := c.value(c[0]); name != "" && w.setup.edited(c...).lacks(simNumber(name)) {
 		return simAnswer{err: errors.New("the inventory has no host " + name)}
@@ -127,6 +132,8 @@ func (w simWorld) plan(ctx context.Context, s *Session, o Options, c simCommand)
 		switch {
 		case c.has("--rescue"):
 			a.Plan, a.err = s.PlanRescue(ctx, false)
+		case c.has("--reboot"):
+			a.Plan, a.err = s.PlanMaintenance(ctx, Maintenance{Run: "patch", Reboot: true, RebootTimeout: time.Minute})
 		case c.has("--at-once"):
 			a.Plan, a.err = s.PlanAction(ctx, RestartAtOnce)
 		default:
@@ -140,6 +147,7 @@ func (w simWorld) plan(ctx context.Context, s *Session, o Options, c simCommand)
 		a.Plan, a.err = s.PlanUninstall(ctx, c.has("--delete-data"))
 	case "restore":
 		a.Plan, a.err = s.PlanRestore(ctx, Backup{File: filepath.Join(w.dir, "backup"), Bytes: 100, Epoch: 1})
+		a.apply = func(ctx context.Context) (Result, error) { return s.Restore(ctx, a.Plan) }
 	case "leader":
 		move, err := s.PlanLeader(ctx, name)
 		a.Plan, a.err = move.Plan, err
@@ -169,6 +177,7 @@ func (w simWorld) planOther(ctx context.Context, s *Session, c simCommand) (a si
 		if a.err, a.Notes = err, r.Notes; !r.Empty() {
 			a.Here = []Change{{Step: "members", What: r.what()}}
 		}
+		a.apply = func(ctx context.Context) (Result, error) { return Result{}, s.ApplyReconfig(ctx, r, Credentials{}) }
 	case c[0] == "migrate" && c.has("--finish"):
 		m, err := s.PlanMigrationEnd(ctx)
 		a.Plan, a.err = m.Plan, err

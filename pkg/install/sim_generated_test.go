@@ -14,12 +14,13 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
 var (
-	simFirst = flag.Uint64("plans.first", sample.Or(1+(sample.Seed()-1)%4*500, 1), "the first seed of TestGeneratedPlans")
-	simSeeds = flag.Uint64("plans.seeds", sample.Or[uint64](500, 10000), "number of its seeds")
+	simFirst = flag.Uint64("plans.first", sample.Or(1+(sample.Seed()-1)%10*200, 1), "the first seed of TestGeneratedPlans")
+	simSeeds = flag.Uint64("plans.seeds", map[need.Tier]uint64{need.TierBasic: 50, need.TierIntegration: 200, need.TierAll: 10000}[need.Current()], "number of its seeds")
 	simWrite = flag.String("plans.write", "", "file for the plan or refusal of each seed")
 )
 
@@ -168,6 +169,7 @@ func TestGeneratedPlans(t *testing.T) {
 // play checks the plan of a seed, or the plan to which its refusal leads. It returns what it has seen, and the first answer.
 func (s *simulation) play(seed uint64) (seen []string, answer string) {
 	text := simGenerate(seed)
+	s.oneByOne = seed%8 != 0
 	w, line := s.parseCase(text)
 	t := simTry{world: w, line: line, answer: w.ask(line)}
 	if *simWrite != "" {

@@ -54,14 +54,28 @@ func (h *simHost) clone() *simHost {
 		c.files[name] = &file
 	}
 	c.users, c.groups, c.enabled = maps.Clone(h.users), maps.Clone(h.groups), maps.Clone(h.enabled)
-	c.running, c.linked, c.daemon, c.knock = maps.Clone(h.running), maps.Clone(h.linked), h.daemon, h.knock
+	c.running, c.linked, c.daemon, c.knock, c.reread = maps.Clone(h.running), maps.Clone(h.linked), h.daemon, h.knock, h.reread
 	return &c
 }
 
 func (h *simHost) runs() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.java || h.daemon || h.running["zkctl-"+h.name+".service"]
+	return h.java || h.daemon || len(h.units()) > 0
+}
+
+func isServerUnit(unit string) bool {
+	return path.Ext(unit) == ".service" && !strings.Contains(unit, "-backup") && !strings.Contains(unit, "-purge")
+}
+
+// units returns the units of servers that run.
+func (h *simHost) units() (names []string) {
+	for unit, runs := range h.running {
+		if runs && isServerUnit(unit) {
+			names = append(names, unit)
+		}
+	}
+	return names
 }
 
 func (h *simHost) setRuns(runs bool) {
@@ -178,17 +192,26 @@ func (h *simHost) answer(word string) string {
 
 // A simulation has hosts, a network and a clock in memory. So no answer depends on the speed of the machine.
 type simulation struct {
-	t         *testing.T
-	programs  map[string]*Binary
-	installed map[string]simWorld // by setup
-	parsed    map[string]*inventory.Inventory
+	t           *testing.T
+	programs    map[string]*Binary
+	installed   map[string]simWorld // by setup
+	parsed      map[string]*inventory.Inventory
+	oneByOne    bool // see gather.OneByOne
+	generalized map[string]string
+}
+
+// simEpoch is the time at which a simulation begins. A new epoch follows from the date.
+var simEpoch = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
+
+func newSimulation(t *testing.T) *simulation {
+	return &simulation{t: t, installed: make(map[string]simWorld), parsed: make(map[string]*inventory.Inventory), generalized: make(map[string]string),
+		programs: map[string]*Binary{older: smallBinary(t, older), newer: smallBinary(t, newer)}}
 }
 
 func simulate(t *testing.T, run func(*simulation)) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC))) // a new epoch follows from the date
-		run(&simulation{t: t, installed: make(map[string]simWorld), parsed: make(map[string]*inventory.Inventory),
-			programs: map[string]*Binary{older: smallBinary(t, older), newer: smallBinary(t, newer)}})
+		time.Sleep(time.Until(simEpoch))
+		run(newSimulation(t))
 	})
 }
 

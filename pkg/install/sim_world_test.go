@@ -22,6 +22,7 @@ import (
 //	apache     the servers are Apache's; see also migrated and migrated-zk1
 //	logins     the users admin and app; see also required, rotated (a second password), previous and no-app
 //	tls-port   a second client port; with tls-only, the only one
+//	member     a single server is a member of an ensemble
 //	plain      the hosts have no systemd
 //	new        nothing is installed yet
 //	upgraded   the hosts had an older program before
@@ -46,7 +47,7 @@ func (u simSetup) size() int {
 func (u simSetup) edited(words ...string) simSetup {
 	u = slices.DeleteFunc(slices.Clone(u), func(w string) bool { return slices.Contains(words, "^"+w) })
 	for _, w := range words {
-		if w, ok := strings.CutPrefix(w, "+"); ok {
+		if w, ok := strings.CutPrefix(w, "+"); ok && !u.has(w) {
 			u = append(u, w)
 		}
 	}
@@ -79,7 +80,7 @@ func (u simSetup) lacks(id int) bool {
 func (u simSetup) secure() bool { return u.has("tls") || u.has("tls-port") }
 
 // inventory also knows the words setting, port (another one for clients), grown (two more voters), shrunk (no zk2 and zk3),
-// and colleague (who has neither the passwords nor the authority).
+// promoted (the observer votes), without-zkN, renamed-zkN, replaced-zkN (it has the last machine), and colleague (who has neither the passwords nor the authority).
 func (w simWorld) inventory(u simSetup) *inventory.Inventory {
 	key := fmt.Sprint(w.dir, u)
 	if w.parsed[key] == nil {
@@ -102,18 +103,20 @@ func (u simSetup) yaml() string {
 	for word, setting := range simSettings {
 		text += u.text(word, setting)
 	}
-	text += "config:\n  tickTime: 2000\n" + u.text("setting", "  maxClientCnxns: 100\n") + u.text("apache", "  exposeLike: 3.8.4\n  4lw.commands.whitelist: srvr\n") +
+	text += "config:\n  tickTime: 2000\n" + u.text("setting", "  maxClientCnxns: 100\n") + u.text("apache", "  exposeLike: 3.8.4\n  admin.serverAddress: 127.0.0.1\n  4lw.commands.whitelist: srvr\n") +
 		u.text("weights", "  group.1: '1:2:3'\n  weight.1: 1\n  weight.2: 1\n  weight.3: 0\n") +
 		u.text("heavy", "  group.1: '1:2:3'\n  weight.1: 3\n  weight.2: 1\n  weight.3: 1\n") +
-		u.text("reconfig", "  reconfigEnabled: true\n") +
+		u.text("member", neverStandalone) + u.text("reconfig", "  reconfigEnabled: true\n") +
 		u.text("tls-port", "  ssl.keyStore.location: /etc/key.pem\n  ssl.trustStore.location: /etc/ca.pem\n") + "hosts:\n"
 	for id := 1; id <= u.size() || u.has("grown") && id <= u.size()+2; id++ {
 		role := ""
-		if id == u.size() {
+		if id == u.size() && !u.has("promoted") {
 			role = u.text("observer", ", role: observer")
 		}
 		if !u.lacks(id) {
-			text += fmt.Sprintf("  - {id: %d, name: zk%[1]d, address: 127.0.0.%[1]d%s}\n", id, role+u.engine(id))
+			name := fmt.Sprint("zk", id)
+			machine := cmp.Or(u.text("replaced-"+name, fmt.Sprint(simMachines)), fmt.Sprint(id))
+			text += fmt.Sprintf("  - {id: %d, name: %s, address: 127.0.0.%s%s}\n", id, u.text("renamed-"+name, "new-")+name, machine, role+u.engine(id))
 		}
 	}
 	return text

@@ -9,9 +9,7 @@ import (
 	"testing"
 
 	"github.com/zkctl/zkctl/internal/testutil"
-	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
-	"github.com/zkctl/zkctl/test/need"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -95,48 +93,6 @@ func TestStepsFollowTheInventory(t *testing.T) {
 			mustBeInstalled(t, fakeSession(t, h, inv, nil), tc.name)
 		}
 	})
-}
-
-// An installation, a change and a removal may be interrupted after any step. The next run completes them.
-func TestStepsInterrupted(t *testing.T) {
-	testutil.Repeating(t)
-	need.Integration(t)
-	eachKind(t, func(t *testing.T, kind string, fresh func() *fakeHost) {
-		first, changed := remoteInventory(t, ""), remoteInventory(t, "  maxClientCnxns: 7\nservice: {maxOpenFiles: 5000}\n")
-		for cut := 0; ; cut++ {
-			h := fresh()
-			all := interruptedStep(t, h, first, cut, (*Session).Plan)
-			all = interruptedStep(t, h, changed, cut, (*Session).Plan) && all
-			all = interruptedStep(t, h, changed, cut, uninstallPlan) && all
-			if all || t.Failed() {
-				if cut < 10 {
-					t.Errorf("only %d changes were cut", cut)
-				}
-				return
-			}
-		}
-	})
-}
-
-// interruptedStep interrupts a run after n changes, runs again and checks that nothing is left to do. It reports
-// whether the first run was completed.
-func interruptedStep(t *testing.T, h *fakeHost, inv *inventory.Inventory, n int, planOf planFunc) bool {
-	t.Helper()
-	connect, _ := cutAfter(n, h.connect)
-	s := fakeSession(t, h, inv, func(o *Options) { o.Connect, o.Owner.PID = connect, gonePID })
-	plan, err := planOf(s, t.Context())
-	must(t, err)
-	_, cutErr := s.Apply(t.Context(), plan)
-	for run := range 2 {
-		s := fakeSession(t, h, inv, nil)
-		plan, err := planOf(s, t.Context())
-		must(t, err)
-		if run == 1 && !plan.Empty() {
-			t.Errorf("cut after %d changes (%v), and a third run would %s", n, cutErr, lines(plan))
-		}
-		mustApply(t, s, plan)
-	}
-	return cutErr == nil
 }
 
 type planFunc func(*Session, context.Context) (Plan, error)

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/pkg/install/internal/gather/live"
-	"github.com/zkctl/zkctl/test/need"
+	"github.com/zkctl/zkctl/test/sample"
 )
 
 func TestMovedSince(t *testing.T) {
@@ -27,8 +26,7 @@ func TestMovedSince(t *testing.T) {
 // A server gets another address in the inventory. It cannot join until the others have restarted, so that no restart may
 // wait for it.
 func TestAddressChanges(t *testing.T) {
-	testutil.NoRace(t)
-	need.Integration(t)
+	sample.Omit(t)
 	inv, _, _ := installLocal(t, 3)
 	other := *inv
 	other.Hosts = slices.Clone(inv.Hosts)

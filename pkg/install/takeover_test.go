@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/internal/testutil"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // utf16Text returns ASCII text as Windows saves it in UTF-16.
@@ -19,6 +22,8 @@ func utf16Text(text string) string {
 
 // This reads old installations from a real file system. The rules are tested in package compare.
 func TestReadOldInstallation(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	const (
 		members = "server.1=0.0.0.0:2:3\nserver.2=localhost:5:6\n"
 		conf    = "tickTime=2000\ndataDir=DIR/zk1/zkdata\ndataLogDir=DIR/zk1/zkdatalog\n"

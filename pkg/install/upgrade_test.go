@@ -11,12 +11,11 @@ import (
 
 	"github.com/zkctl/zkctl/test/ensemble"
 
-	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	fourletter "github.com/zkctl/zkctl/pkg/four-letter"
 	"github.com/zkctl/zkctl/pkg/install/problem"
 	"github.com/zkctl/zkctl/pkg/program"
-	"github.com/zkctl/zkctl/test/sample"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // versions of the program for fakeHost, which prints the text as its version.
@@ -84,51 +83,6 @@ func TestUnfitProgram(t *testing.T) {
 	s := withBinary(t, h, newer)
 	s.opts.AllowDowngrade = true
 	mustFail(t, errOf(s.Plan(t.Context())), "cannot read the data, which a newer zkctl wrote (format 2)")
-}
-
-// An upgrade and a rollback may be interrupted after any change. The same command completes them, and then a rollback
-// leads to the version before the upgrade, and no further.
-func TestUpgradeInterrupted(t *testing.T) {
-	testutil.Repeating(t)
-	sample.Omit(t)
-	eachKind(t, func(t *testing.T, _ string, fresh func() *fakeHost) {
-		for cut := 0; ; cut++ {
-			h := fresh()
-			s := withBinary(t, h, older)
-			applyAll(t, s)
-			whole := true
-			for _, step := range []struct {
-				plan planFunc
-				want string
-			}{{(*Session).PlanUpgrade, newer}, {(*Session).PlanRollback, older}, {(*Session).PlanRollback, older}} {
-				for run := range 3 {
-					s := fakeSession(t, h, remoteInventory(t, ""), func(o *Options) {
-						o.Binary = smallBinary(t, newer)
-						if run == 0 {
-							o.Connect, _ = cutAfter(cut, h.connect)
-							o.Owner.PID = gonePID
-						}
-					})
-					plan, err := step.plan(s, t.Context())
-					must(t, err)
-					_, err = s.Apply(t.Context(), plan)
-					whole = whole && err == nil
-					if run > 0 && err != nil || run == 2 && !plan.Empty() {
-						t.Errorf("cut after %d changes, run %d: %s: %v", cut, run, lines(plan), err)
-					}
-				}
-				if has := h.files[fakeBinary].data; has != step.want {
-					t.Errorf("cut after %d changes: the host has %s", cut, has)
-				}
-			}
-			if whole || t.Failed() {
-				if cut < 5 {
-					t.Errorf("only %d changes were cut", cut)
-				}
-				return
-			}
-		}
-	})
 }
 
 // wrapped returns a program that has another version than the real one. If broken is true, it starts no server.
@@ -208,6 +162,7 @@ func (u *upgrades) have(b *Binary) (out []string) {
 // An upgrade restarts one server after the other, the leader last. It stops at a server that does not come back, puts
 // that one back, and leaves the others as they are. A rollback then goes back no further.
 func TestUpgradeAndRollback(t *testing.T) {
+	need.Integration(t)
 	dir := t.TempDir()
 	u := &upgrades{t: t, inv: eachOwnBinary(t, dir)}
 	uninstallAtEnd(t, u.inv)

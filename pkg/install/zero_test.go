@@ -11,12 +11,16 @@ import (
 	"time"
 
 	"github.com/zkctl/zkctl/internal/route"
+	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // No method panics in a session that has only an inventory and a way to its hosts.
 func TestZeroOptions(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	simulate(t, func(sim *simulation) {
 		inv := sim.world("3", "").inventory(simSetup{"3"})
 		args := map[string][]any{ // for the methods that would refuse zero arguments first
