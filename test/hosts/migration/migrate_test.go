@@ -81,14 +81,10 @@ func TestMigrateTarball34(t *testing.T) {
 	sample.Long(t)
 	sample.Rotate(t, 1, layouts)
 	j := startJourney(t, apachebed.Options{Layout: apachebed.Tarball34}, `sed -i '1s/$/ -e/; s|^exit 0|touch /run/later|' /etc/rc.local`)
-	container := func() error {
-		_, err := j.Session(t).Create(t.Context(), "/container", nil, client.Container)
-		return err
-	}
-	refusesContainer := func() {
+	container := func(want error) {
 		t.Helper()
-		if err := container(); !errors.Is(err, client.ErrUnimplemented) {
-			t.Fatalf("a container znode before --finish: %v", err)
+		if _, err := j.Session(t).Create(t.Context(), "/container", nil, client.Container); !errors.Is(err, want) {
+			t.Fatalf("a container znode: %v, want %v", err, want)
 		}
 	}
 	_, verify := j.Load(t)
@@ -96,7 +92,7 @@ func TestMigrateTarball34(t *testing.T) {
 	j.expect(0, "migrate --yes --only h1")
 	j.runsOn(j.Servers[:1], ownServer)
 	j.runsOn(j.Servers[1:], oldServer)
-	refusesContainer()
+	container(client.ErrUnimplemented)
 
 	j.migrate()
 	j.acceptsBytes(3 << 19)
@@ -104,13 +100,13 @@ func TestMigrateTarball34(t *testing.T) {
 	j.everywhere(`grep 'suspended by' /etc/cron.d/zookeeper-cleanup; touch /root/before-boot`)
 	j.reboot(ownServer)
 	j.everywhere(`test -e /run/later; test -z "$(find /opt/zookeeper/logs/ -newer /root/before-boot)"`)
-	refusesContainer()
+	container(client.ErrUnimplemented)
 	j.goBack()
 	j.reboot(oldServer)
 
 	j.setUp().migrate()
 	j.change("migrate --finish --yes", ownServer)
-	harness.Must(t, container())
+	container(nil)
 	verify()
 }
 

@@ -81,8 +81,7 @@ func TestPublicInstallations(t *testing.T) {
 			} else {
 				sample.Omit(t)
 			}
-			need.File(t, "/usr/bin/supervisord", "supervisor")
-			for _, n := range c.needs {
+			for _, n := range append(c.needs, [2]string{"/usr/bin/supervisord", "supervisor"}) {
 				need.File(t, n[0], n[1])
 			}
 			o := apachebed.Options{Layout: apachebed.Tarball34, Release: c.release, Share: c.shared, Servers: cmp.Or(c.servers, 1), Script: publicScript(t, "common") + publicScript(t, c.name)}
