@@ -314,6 +314,9 @@ func (h *Host) ExecInput(ctx context.Context, in io.Reader, argv ...string) (str
 		return "", fail(ErrOff)
 	}
 	group := h.cgroup() + "/exec"
+	if h.tb.opts.Flavour == Systemd { // systemd 257 refuses some requests from outside the cgroup that nspawn has given it
+		group = h.cgroup() + "/payload/exec"
+	}
 	if err := group.make(); err != nil {
 		return "", fail(err)
 	}

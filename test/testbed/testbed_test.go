@@ -141,6 +141,7 @@ func TestSystemd(t *testing.T) {
 			}
 		}
 	})
+	t.Run("logind", func(t *testing.T) { mustExec(t, tb.Host(0), "loginctl", "enable-linger", SudoUser) })
 	t.Run("unit", func(t *testing.T) { testUnit(t, tb.Host(0)) })
 	t.Run("cut", func(t *testing.T) { testCut(t, tb) })
 	t.Run("kill", func(t *testing.T) { testKill(t, tb.Host(0)) })
