@@ -56,7 +56,7 @@ SLOW := /pkg/(install|install/transport|server|server/(pipeline|quorum|storage))
 check: lint ## lint and the quick tests; run it before each commit
 	go test -short -vet=off -p 4 $$(go list ./cmd/zkctl/internal/... ./pkg/... ./internal/... ./inventory/... ./templates/... ./test/layout ./test/manual | grep -Ev '$(SLOW)')
 
-test: runner ## the tests that need only Go: no root, and nothing is installed
+test: runner ## the quick tests, or those of PKGS; they need only Go: no root, and nothing is installed
 	@echo "More tests, as root on Debian: make verify (what a change concerns), make qualify (everything; hours)."
 	@$(call runner,test,test-binary)
 
@@ -163,9 +163,9 @@ golden: ## rewrite the golden files and docs/reference from what the code does n
 	go test ./pkg/server/zab -rewrite
 	go test ./test/server/conformance -update # needs Java, and Maven for 3.9
 
-cover: runner ## statement coverage of make test, without what runs in installed or started copies of zkctl
+cover: runner ## statement coverage of the basic tier, without what runs in installed or started copies of zkctl
 	rm -rf bin/cover && mkdir bin/cover
-	@$(call runner,test,test-binary) -name cover -- -timeout 40m -coverpkg=./cmd/...,./pkg/...,./internal/...,./inventory/...,./templates/... -test.gocoverdir='$(CURDIR)/bin/cover'
+	@$(call runner,test,test-binary) -packages './...' -name cover -- -timeout 40m -coverpkg=./cmd/...,./pkg/...,./internal/...,./inventory/...,./templates/... -test.gocoverdir='$(CURDIR)/bin/cover'
 	go tool covdata textfmt -i bin/cover -o coverage.out && go tool cover -func=coverage.out | tail -1
 
 clean: ## remove what the targets made

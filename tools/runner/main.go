@@ -1,6 +1,6 @@
 // Command runner runs the suites of the table in suites.go for the Makefile, from the root of the repository:
 //
-//	runner test        [FLAG...] [-- FLAG OF GO TEST...]  the basic tier
+//	runner test        [FLAG...] [-- FLAG OF GO TEST...]  the quick tests
 //	runner integration [FLAG...] [-- FLAG OF GO TEST...]  the fixed part of each suite, less what test has passed
 //	runner sample      [FLAG...] [SUITE...]               some of the cases that the fixed parts leave out
 //	runner verify      [FLAG...]                          what a change concerns
@@ -76,7 +76,7 @@ func parse(args []string) (o options, err error) {
 		flags.StringVar(&o.seed, "seed", "", "the seed, instead of that of the commit")
 	}
 	if is("test", "integration", "run") {
-		flags.StringVar(&o.packages, "packages", "", "only these packages, such as './pkg/... ./cmd/zkctl'")
+		flags.StringVar(&o.packages, "packages", "", "these packages, such as './pkg/... ./cmd/zkctl'")
 	}
 	switch o.command {
 	case "run":
@@ -143,9 +143,13 @@ func run(ctx context.Context, table []suite, args []string, out io.Writer) error
 	}
 	switch o.command {
 	case "test":
-		err = r.runTier(ctx, basic)
+		quick := quickTests()
+		if o.packages != "" {
+			quick.packages = strings.Fields(o.packages)
+		}
+		err = r.runTier(ctx, basic, quick)
 	case "integration":
-		err = r.runTier(ctx, integration)
+		err = r.runTier(ctx, integration, table...)
 	case "sample":
 		err = r.runSample(ctx)
 	case "verify":
@@ -188,9 +192,9 @@ func (r *runner) summarize(started bool) error {
 
 func (r *runner) remark(line string) { r.remarks = append(r.remarks, line) }
 
-// runTier runs the fixed parts of the suites in a tier. The integration tier leaves out only what make test has passed in
+// runTier runs the fixed parts of some suites in a tier. The integration tier leaves out only what make test has passed in
 // full on the same commit, so no test can fall between the tiers.
-func (r *runner) runTier(ctx context.Context, tier tier) (err error) {
+func (r *runner) runTier(ctx context.Context, tier tier, table ...suite) (err error) {
 	commit, _ := frozenCommit() // without one, nothing is left out
 	file, done := filepath.Join(reports, "passed-"+commit), testList{}
 	if tier == integration && commit != "" {
@@ -199,8 +203,8 @@ func (r *runner) runTier(ctx context.Context, tier tier) (err error) {
 		}
 	}
 	var tasks []*task
-	for _, s := range r.table {
-		if s.tier <= tier {
+	for _, s := range table {
+		if !s.wholeOnly {
 			tasks = append(tasks, r.newTask(s, tier, done, r.args))
 		}
 	}
@@ -251,7 +255,7 @@ func (r *runner) checkPackages(tasks []*task) error {
 	for pattern := range strings.FieldsSeq(r.packages) {
 		has := func(dir string) bool { return matches([]string{pattern}, dir) }
 		if !slices.ContainsFunc(tasks, func(t *task) bool { return slices.ContainsFunc(t.dirs, has) }) {
-			return fmt.Errorf("%s has no tests in this tier: name a folder such as ./pkg/..., or try make test-integration", pattern)
+			return fmt.Errorf("%s has no tests here: name a folder such as ./pkg/...", pattern)
 		}
 	}
 	return nil

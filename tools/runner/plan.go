@@ -71,14 +71,28 @@ func (r *runner) newTask(s suite, at tier, passed testList, goFlags []string) *t
 		}
 		t.dirs = append(t.dirs, dir)
 		switch p := r.src[dir]; {
-		case at == basic && p.integrationOnly: // it would be compiled and linked for nothing
 		case s.fuzz:
 			t.addFuzzTargets(dir, p.tests)
 		case !s.concurrentOnly || p.concurrent:
-			t.addParts(dir, slices.DeleteFunc(slices.Clone(p.tests), func(name string) bool { return !t.selects(name) }), passed[dir], goFlags)
+			tests := slices.DeleteFunc(slices.Clone(p.tests), func(name string) bool { return !t.selects(name) })
+			t.addParts(dir, tests, slices.Concat(passed[dir], r.outOfTurn(t, tests)), goFlags)
 		}
 	}
 	return t
+}
+
+// outOfTurn returns the tests that the share of a fixed part leaves to other seeds. A package that is asked for runs all.
+func (r *runner) outOfTurn(t *task, tests []string) (names []string) {
+	if t.share == 0 || t.at == all || r.packages != "" {
+		return nil
+	}
+	turn := r.random().IntN(t.share)
+	for i, name := range tests {
+		if i%t.share != turn {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // applyVariables puts the values of the variables into the command. The environment overrides the table.

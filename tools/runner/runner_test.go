@@ -82,17 +82,22 @@ func TestPassInPart(t *testing.T) { t.Run("sub", TestLater) }
 func TestLater(t *testing.T) { t.Skip(%q) }
 func TestFail(t *testing.T) { t.Error("the reason") }`, need.LeftOut))
 	commit(t)
-	expect(t, table, "test", errFailed, "2 passed, 1 failed, 1 skipped", "FAIL: a TestFail", "the reason")
+	expect(t, table, "test -packages ./...", errFailed, "2 passed, 1 failed, 1 skipped", "FAIL: a TestFail", "the reason")
 	expect(t, table, "integration", errFailed, "1 passed, 1 failed, 1 skipped")
 	testutil.WriteFile(t, "b/b_test.go", "package b\nimport \"testing\"\nfunc TestB(t *testing.T) { typo() }", 0o644) // outdates the record
 	table[0].packages = []string{"./..."}
 	expect(t, table, "integration", errFailed, "2 passed, 2 failed, 1 skipped", "undefined: typo")
 }
 
-func TestBasicTierDoesNotBuildIntegrationPackages(t *testing.T) {
-	table := module(t, "func TestA(t *testing.T) {}\nfunc TestMain(m *testing.M) {\n\tos.Exit(ensemble.IntegrationMain(m))\n}")
-	expect(t, table, "test", nil, "0 passed, 0 failed")
-	expect(t, table, "integration", errFailed, "undefined: ensemble")
+func TestSharesTakeTurns(t *testing.T) {
+	table := module(t, "func TestA(t *testing.T) { ran(t) }\nfunc TestB(t *testing.T) { ran(t) }")
+	table[0].share = 2
+	for args, want := range map[string]string{"integration -seed 1": "TestB", "integration -seed 2": "TestA", "run": "TestA TestB"} {
+		expect(t, table, args, nil)
+		if got := takeRan(t); got != want {
+			t.Errorf("%s has run %s, want %s", args, got, want)
+		}
+	}
 }
 
 func TestSplit(t *testing.T) {
@@ -229,7 +234,7 @@ func TestSample(t *testing.T) {
 	table := module(t, `func TestA(t *testing.T) { for _, name := range []string{"1", "1+", "2", "3"} { t.Run(name, omit) } }
 func TestLong(t *testing.T) { t.Attr("case", "long"); t.SkipNow() }`,
 		`func TestB(t *testing.T) { omit(t); t.Error("seed", os.Getenv("ZKCTL_TEST_SEED")) }`)
-	expect(t, table, "test", nil)
+	expect(t, table, "test -packages ./...", nil)
 	expect(t, table, "integration", nil) // it leaves out TestA, and must keep its cases
 	expect(t, table, "sample -seed 7 -cases 2", errFailed, "seed 7, and draws from 5 cases", "1 passed, 1 failed",
 		"make test-sample SEED=7 CASES=2", "ZKCTL_TEST_SEED=7 go test -count=1 -v ./b -run '^TestB$'", ": seed 7")
@@ -255,9 +260,9 @@ func TestLong(t *testing.T) { t.Attr("case", "long"); t.SkipNow() }`,
 
 func TestVerify(t *testing.T) {
 	table := append(module(t, "func TestFixed(t *testing.T) { ran(t) }\nfunc TestSampled(t *testing.T) { omit(t) }"),
-		suite{name: "lint", tier: all, load: alone, command: "echo lint >>ran.log"},
+		suite{name: "lint", wholeOnly: true, load: alone, command: "echo lint >>ran.log"},
 		suite{name: "other", ignores: []string{"code"}, command: "false"},
-		suite{name: "campaign", tier: all, command: "false"})
+		suite{name: "campaign", wholeOnly: true, command: "false"})
 	commit(t)
 	for _, c := range [][2]string{{"README.md", "lint"}, {"code/new", "lint TestFixed TestSampled"}} {
 		testutil.WriteFile(t, c[0], "", 0o644)

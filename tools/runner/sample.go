@@ -96,7 +96,7 @@ func (r *runner) drawSample(chosen []suite) ([]job, error) {
 	}
 	var queues [][]job
 	for _, s := range chosen {
-		if s.tier == all {
+		if s.wholeOnly {
 			continue
 		}
 		t := r.newTask(s, integration, nil, nil)

@@ -19,15 +19,11 @@ type source map[string]*goPackage
 
 // A goPackage is what the runner knows about such a folder.
 type goPackage struct {
-	tests           []string // with fuzz targets and examples
-	integrationOnly bool     // its TestMain calls ensemble.IntegrationMain
-	concurrent      bool     // its code or its tests have any sign of concurrency
+	tests      []string // with fuzz targets and examples
+	concurrent bool     // its code or its tests have any sign of concurrency
 }
 
-var (
-	testFunc        = regexp.MustCompile(`\nfunc ((?:Test|Fuzz|Example)\w*)\(`)
-	integrationMain = regexp.MustCompile(`\nfunc TestMain\(.*(?:\n\t.*)*IntegrationMain\(`)
-)
+var testFunc = regexp.MustCompile(`\nfunc ((?:Test|Fuzz|Example)\w*)\(`)
 
 func readSource() (source, error) {
 	if _, err := os.Stat("go.mod"); err != nil {
@@ -57,7 +53,6 @@ func (src source) read(file string) error {
 	signs := []string{"\tgo ", ".Go(", "sync.", "atomic.", "parallel.", "AfterFunc", "http.", "chan "}
 	p.concurrent = p.concurrent || slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 	if strings.HasSuffix(file, "_test.go") {
-		p.integrationOnly = p.integrationOnly || integrationMain.MatchString(text)
 		for _, m := range testFunc.FindAllStringSubmatch(text, -1) {
 			if m[1] != "TestMain" && !slices.Contains(p.tests, m[1]) {
 				p.tests = append(p.tests, m[1])

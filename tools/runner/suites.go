@@ -4,9 +4,11 @@ import "slices"
 
 // A suite is a row of the table. The report of the last qualification has the time of each.
 type suite struct {
-	name string
-	tier tier
-	load load
+	name      string
+	load      load
+	wholeOnly bool // it has no fixed part in the integration tier
+	// share is n if the fixed part has only every nth test. The seed chooses which.
+	share int
 	// ignores has the folders of the product after whose change verify leaves the suite out.
 	ignores []string
 
@@ -23,13 +25,13 @@ type suite struct {
 	before, after string   // shell commands: before the first job, and after each
 }
 
-// A tier is the first one that runs a suite.
+// A tier says which cases the tests run.
 type tier int
 
 const (
 	basic       tier = iota // make test
 	integration             // make test-integration
-	all                     // the suite has no fixed part: it runs whole or not at all
+	all                     // whole suites
 )
 
 // variable returns the value of ZKCTL_TEST_TIER.
@@ -50,6 +52,14 @@ func suites() []suite {
 	return slices.Concat(hostSuites(), serverSuites(), packageSuites(), campaigns())
 }
 
+// quickTests returns what make test runs. To compile the tests of all packages takes twice as long as make build, so
+// it has the commands, the installer and the core of the server. The integration tier runs the rest.
+func quickTests() suite {
+	return suite{name: "test", packages: []string{"cmd/zkctl", "pkg/install", "test/server/simulation", "pkg/server", "pkg/server/storage",
+		"pkg/server/quorum", "pkg/server/pipeline", "pkg/server/zab", "pkg/server/tree", "pkg/server/session", "pkg/server/config",
+		"pkg/purge", "inventory", "templates", "test/layout", "test/manual"}}
+}
+
 // installerSide returns the folders that do not concern a running server.
 func installerSide() []string {
 	return []string{"pkg/install", "inventory", "templates", "cmd/zkctl/internal/cmd/setup", "cmd/zkctl/internal/hostrun"}
@@ -63,18 +73,18 @@ func protocolSide() []string {
 // hostSuites returns the suites that operate ensembles on hosts. Each runs several cases at once by itself.
 func hostSuites() []suite {
 	onHosts := func(s suite) suite {
-		s.tier, s.load, s.ignores = integration, alone, protocolSide()
+		s.load, s.ignores = alone, protocolSide()
 		return s
 	}
 	return []suite{
-		{name: "e2e", tier: integration, load: alone, packages: []string{"test/hosts/e2e"}},
+		{name: "e2e", load: alone, packages: []string{"test/hosts/e2e"}},
 		onHosts(suite{name: "operations", packages: []string{"test/hosts/operations"}}),
 		onHosts(suite{name: "findings", packages: []string{"test/hosts/findings"}}),
 		onHosts(suite{name: "migration", packages: []string{"test/hosts/migration", "test/apachebed/..."}}),
 		onHosts(suite{name: "promises", packages: []string{"test/hosts/promises", "test/internal/...", "test/testbed/..."}}),
 		onHosts(suite{name: "operators", packages: []string{"test/hosts/operators"},
 			flags: []string{"-operators.seeds=${SEEDS}"}, variables: []string{"SEEDS=0"}}),
-		{name: "vm", tier: all, load: alone, packages: []string{"test/hosts/vm"}, before: "bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs",
+		{name: "vm", wholeOnly: true, load: alone, packages: []string{"test/hosts/vm"}, before: "bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs",
 			flags: []string{"-vm", "-vm.cuts=${CUTS}"}, variables: []string{"CUTS=4"}},
 	}
 }
@@ -106,7 +116,7 @@ func serverSuites() []suite {
 			flags: []string{"-soak.duration=${DURATION}", "-soak.rounds=60", "-soak.scale=20"}, variables: []string{"DURATION=30m"}},
 	}
 	for i := range table {
-		table[i].tier, table[i].ignores = integration, installerSide()
+		table[i].ignores = installerSide()
 	}
 	return table
 }
@@ -115,7 +125,7 @@ func serverSuites() []suite {
 func packageSuites() []suite {
 	return []suite{
 		{name: "commands", ignores: protocolSide(), packages: []string{"cmd/...", "test/released/..."}},
-		{name: "clients", tier: integration, ignores: installerSide(), packages: []string{"test/cli/..."}},
+		{name: "clients", ignores: installerSide(), packages: []string{"test/cli/..."}},
 		{name: "installer", ignores: protocolSide(), split: "pkg/install",
 			packages: []string{"pkg/install", "pkg/install/transport", "pkg/install/...", "pkg/doctor/...", "inventory/...", "templates/..."}},
 		{name: "simulation", load: alone, ignores: installerSide(), packages: []string{"test/server/simulation/..."},
@@ -123,7 +133,7 @@ func packageSuites() []suite {
 		{name: "server", ignores: installerSide(), packages: []string{"pkg/server/storage", "pkg/server", "pkg/server/quorum", "pkg/server/..."}},
 		{name: "libraries", packages: []string{"internal/...", "pkg/...", "!pkg/server/...", "!pkg/install/...", "!pkg/doctor/..."}},
 		{name: "layout", packages: []string{"test/layout", "test/manual"}},
-		{name: "tools", tier: integration, ignores: []string{"pkg/install"}, packages: []string{"test/shipped/...", "tools/...",
+		{name: "tools", ignores: []string{"pkg/install"}, packages: []string{"test/shipped/...", "tools/...",
 			"test/freeport", "test/harness", "test/need", "test/sample"}},
 	}
 }
@@ -132,19 +142,19 @@ func packageSuites() []suite {
 func campaigns() []suite {
 	const raceBuild = "CGO_ENABLED=1 GOGC=400 go build -race -ldflags '-s -w' -o '${WORK}/zkctl' ./cmd/zkctl"
 	return []suite{
-		{name: "lint", tier: all, load: alone, command: "make --no-print-directory lint"},
-		{name: "cross", tier: all, load: alone, command: "make --no-print-directory cross"},
-		{name: "race", tier: all, concurrentOnly: true, split: "pkg/install",
+		{name: "lint", wholeOnly: true, load: alone, command: "make --no-print-directory lint"},
+		{name: "cross", wholeOnly: true, load: alone, command: "make --no-print-directory cross"},
+		{name: "race", wholeOnly: true, concurrentOnly: true, split: "pkg/install",
 			packages: []string{"pkg/install", "pkg/install/transport", "pkg/server", "pkg/server/quorum", "pkg/...", "internal/...", "inventory/...", "templates/..."},
 			before:   "CGO_ENABLED=1 GOGC=400 go build -race ./pkg/install ./pkg/server", // or else the first jobs would each compile the same packages
 			flags:    []string{"-race", "-short"}, env: []string{"CGO_ENABLED=1", "GORACE=atexit_sleep_ms=0", tierVariable + "=integration"}},
-		{name: "race-servers", tier: all, load: alone,
+		{name: "race-servers", wholeOnly: true, load: alone,
 			packages: []string{"test/server/checker"}, skip: "TestNemesis|TestRegistersOnThree|TestKilledInRestart",
 			before: raceBuild, env: []string{binaryVariable + "=${WORK}/zkctl", "GORACE=log_path=${WORK}/race", tierVariable + "=integration"},
 			after: `for log in '${WORK}'/race.*; do [ ! -e "$log" ] || { cat "$log"; rm "$log"; exit 1; }; done`},
-		{name: "undo", tier: all, load: alone, packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
-		{name: "mutants", tier: all, load: alone, command: "go run ./tools/mutants -done '${WORK}/done'"},
-		{name: "fuzz", tier: all, load: heavy, packages: []string{"./..."}, fuzz: true, run: "^$", env: []string{tierVariable + "=integration"},
+		{name: "undo", wholeOnly: true, load: alone, packages: []string{"test/hosts/e2e"}, run: "^TestPlain$/^undo$", flags: []string{"-undo.znodes=100000"}},
+		{name: "mutants", wholeOnly: true, load: alone, command: "go run ./tools/mutants -done '${WORK}/done'"},
+		{name: "fuzz", wholeOnly: true, load: heavy, packages: []string{"./..."}, fuzz: true, run: "^$", env: []string{tierVariable + "=integration"},
 			flags: []string{"-fuzztime=${FUZZTIME}", "-fuzzminimizetime=10x", "-parallel=1"}, variables: []string{"FUZZTIME=5s"}},
 	}
 }

@@ -31,7 +31,7 @@ func TestEveryTestHasOneSuite(t *testing.T) {
 		for _, dir := range r.src.testDirs(s) {
 			for _, test := range r.src[dir].tests {
 				if name := dir + " " + test; s.selects(test) {
-					if inAny[name] = inAny[name] || !s.concurrentOnly; s.tier != all {
+					if inAny[name] = inAny[name] || !s.concurrentOnly; !s.wholeOnly {
 						inTiers[name] = append(inTiers[name], s.name)
 					}
 				}
@@ -52,6 +52,7 @@ func TestEveryTestHasOneSuite(t *testing.T) {
 func TestTableNamesWhatExists(t *testing.T) {
 	r := repository(t)
 	help := string(testutil.ReadFile(t, "Makefile"))
+	r.table = append(r.table, quickTests())
 	for i, s := range r.table {
 		if slices.IndexFunc(r.table, func(other suite) bool { return other.name == s.name }) != i {
 			t.Errorf("two suites are named %s", s.name)

@@ -18,16 +18,17 @@ func (r *runner) verify(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The suites whose own tests have changed come first, then the basic tier, and then the others as the seed orders them.
+	// The suites whose own tests have changed come first, then the light ones, and then the others as the seed orders them.
 	var lint, own, quick, others []suite
 	for _, s := range r.table {
 		switch {
 		case s.name == "lint":
 			lint = append(lint, s)
-		case s.tier != all && slices.ContainsFunc(changed, s.owns):
+		case !s.wholeOnly && slices.ContainsFunc(changed, s.owns):
+			s.share = 0
 			own = append(own, s)
-		case s.name != "layout" && (s.tier == all || !slices.ContainsFunc(changed, s.concerns)):
-		case s.tier == basic:
+		case s.name != "layout" && (s.wholeOnly || !slices.ContainsFunc(changed, s.concerns)):
+		case s.load == light:
 			quick = append(quick, s)
 		default:
 			others = append(others, s)
@@ -37,7 +38,7 @@ func (r *runner) verify(ctx context.Context) error {
 	chosen := slices.Concat(lint, own, quick, others)
 	var tasks []*task
 	for _, s := range chosen {
-		tasks = append(tasks, r.newTask(s, max(s.tier, integration), nil, nil))
+		tasks = append(tasks, r.newTask(s, map[bool]tier{false: integration, true: all}[s.wholeOnly], nil, nil))
 	}
 	fmt.Fprintf(r.out, "%d changed files concern %d suites.\n", len(changed), len(tasks))
 	r.deadline = r.began.Add(verifyTime - longestCase)
