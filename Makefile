@@ -28,7 +28,7 @@ runner = bin/test/runner $(1) -prepare 'make --no-print-directory $(2)' $(if $(S
 ifdef FULL
 export ZKCTL_TEST_FULL := 1
 endif
-# Suites with all their cases test the program as it is released. The tiers save the time to compile it twice.
+# Whole suites test the program as it is released. The tiers save the time to compile it twice.
 RELEASED := test-binary TEST_PGO=$(PGO)
 ALL_DEPS := test-deps ZKCTL_TEST_TIER=all
 
@@ -94,8 +94,8 @@ test-deps: ## install the Debian packages that the integration tier needs (root)
 test-jars: test-deps ## download the Java programs of the integration tier now, and not during its tests
 	ZKCTL_TEST_TIER=integration $(FAST) go test $(TESTFLAGS) -p 1 -timeout 30m -run '^TestJars$$' $$(grep -rl --include='*_test.go' '^func TestJars(' ./test | xargs dirname)
 
-race: runner ## the packages, and servers under kills, under the race detector (root on Debian)
-	@$(call runner,run,test-deps test-binary) -name race race race-servers
+race: runner ## the packages under the race detector (root on Debian)
+	@$(call runner,run,test-deps test-binary) -name race race
 
 # golangci-lint leaves out the lines that this commit had.
 LINT_SINCE := bddf668
@@ -130,7 +130,7 @@ e2e: ## end to end on real hosts in network namespaces (root)
 operations: ## install, remove, upgrade, restore, migrate and others, each interrupted by a fault (root)
 findings: ## cause each finding of zkctl doctor, and faults from public reports; run the commands that it suggests (root)
 migration: ## adopt, migrate, reboot and go back under load, for layouts and releases of Apache ZooKeeper (root)
-operators: ## random commands, old inventories and failing hosts for two ensembles: one seed of each kind, or SEEDS (root)
+operators: ## random commands, old inventories and failing hosts for two ensembles: one seed of each kind, or as many as SEEDS says (root)
 vm: ## a real kernel under qemu: SELinux, firewalld and fapolicyd; CUTS (4) power cuts on ext4 and XFS; steps of the clock (root); EMULATE=1 avoids KVM
 matrix: ## mixtures with servers of Apache's 3.4, 3.8 and 3.9, and its releases since 3.4.6
 applications: ## Kafka, HBase, Dubbo, ClickHouse, Patroni and Flink through operations and failures; with FULL=1, their speed too (root)

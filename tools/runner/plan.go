@@ -86,7 +86,7 @@ func (r *runner) outOfTurn(t *task, tests []string) (names []string) {
 	if t.share == 0 || t.at == all || r.packages != "" {
 		return nil
 	}
-	turn := r.random().IntN(t.share)
+	turn := int(r.number() % uint64(t.share))
 	for i, name := range tests {
 		if i%t.share != turn {
 			names = append(names, name)

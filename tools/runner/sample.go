@@ -127,11 +127,14 @@ func (r *runner) drawSample(chosen []suite) ([]job, error) {
 	return jobs, nil
 }
 
-// random returns the numbers that follow from the seed.
-func (r *runner) random() *rand.Rand {
-	seed, _ := strconv.ParseUint(r.seed, 10, 64) // chooseSeed has checked it
-	return rand.New(rand.NewPCG(seed, 0))
+// number returns the seed, which chooseSeed has checked.
+func (r *runner) number() uint64 {
+	seed, _ := strconv.ParseUint(r.seed, 10, 64)
+	return seed
 }
+
+// random returns the numbers that follow from the seed.
+func (r *runner) random() *rand.Rand { return rand.New(rand.NewPCG(r.number(), 0)) }
 
 // runCases starts cases in their order until the deadline.
 func (r *runner) runCases(ctx context.Context, jobs []job) error {

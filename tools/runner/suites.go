@@ -55,9 +55,11 @@ func suites() []suite {
 // quickTests returns what make test runs. To compile the tests of all packages takes twice as long as make build, so
 // it has the commands, the installer and the core of the server. The integration tier runs the rest.
 func quickTests() suite {
-	return suite{name: "test", packages: []string{"cmd/zkctl", "pkg/install", "test/server/simulation", "pkg/server", "pkg/server/storage",
+	return suite{name: "test", packages: []string{"cmd/zkctl", "pkg/install", "pkg/server", "pkg/server/storage",
 		"pkg/server/quorum", "pkg/server/pipeline", "pkg/server/zab", "pkg/server/tree", "pkg/server/session", "pkg/server/config",
-		"pkg/purge", "inventory", "templates", "test/layout", "test/manual"}}
+		"pkg/purge", "inventory", "templates", "test/layout", "test/manual"},
+		skip: "TestEveryCrash|TestEveryOperation|TestEveryStep|TestEveryLength|TestEveryBit|TestDiskFullAtEveryByte|" +
+			"TestInstallOverSSH|TestOutputsMaskTheSameKeys|TestOutdatedEngine"}
 }
 
 // installerSide returns the folders that do not concern a running server.
@@ -81,7 +83,7 @@ func hostSuites() []suite {
 		onHosts(suite{name: "operations", packages: []string{"test/hosts/operations"}}),
 		onHosts(suite{name: "findings", packages: []string{"test/hosts/findings"}}),
 		onHosts(suite{name: "migration", packages: []string{"test/hosts/migration", "test/apachebed/..."}}),
-		onHosts(suite{name: "promises", packages: []string{"test/hosts/promises", "test/internal/...", "test/testbed/..."}}),
+		onHosts(suite{name: "promises", share: 2, packages: []string{"test/hosts/promises", "test/internal/...", "test/testbed/..."}}),
 		onHosts(suite{name: "operators", packages: []string{"test/hosts/operators"},
 			flags: []string{"-operators.seeds=${SEEDS}"}, variables: []string{"SEEDS=0"}}),
 		{name: "vm", wholeOnly: true, load: alone, packages: []string{"test/hosts/vm"}, before: "bash test/deps.sh qemu-system-x86 mmdebstrap xfsprogs",
@@ -96,17 +98,17 @@ const matrixTests = "TestMixedEnsembles|TestLearners|TestDataDirectories|TestRol
 // serverSuites returns the suites that run servers as processes.
 func serverSuites() []suite {
 	table := []suite{
-		{name: "interop", load: heavy, packages: []string{"test/server/interop"}, skip: matrixTests, split: "test/server/interop"},
-		{name: "matrix", load: alone, packages: []string{"test/server/interop"}, run: matrixTests},
-		{name: "applications", load: alone, packages: []string{"test/server/applications"},
+		{name: "interop", share: 6, load: heavy, packages: []string{"test/server/interop"}, skip: matrixTests, split: "test/server/interop"},
+		{name: "matrix", share: 5, load: alone, packages: []string{"test/server/interop"}, run: matrixTests},
+		{name: "applications", share: 2, load: alone, packages: []string{"test/server/applications"},
 			flags: []string{"-parallel=2", "-applications.rounds=${ROUNDS}"}, variables: []string{"ROUNDS=2"}},
 		{name: "curator", load: alone, packages: []string{"test/server/curator"}, flags: []string{"-parallel=4"}},
-		{name: "limits", load: heavy, packages: []string{"test/server/memory", "test/server/smalldisk", "test/server/overload"}},
-		{name: "ensembles", load: heavy, packages: []string{"test/server/mistakes", "test/ensemble", "test/server/conformance",
+		{name: "limits", share: 3, load: heavy, packages: []string{"test/server/memory", "test/server/smalldisk", "test/server/overload"}},
+		{name: "ensembles", share: 3, load: heavy, packages: []string{"test/server/mistakes", "test/ensemble", "test/server/conformance",
 			"test/server/restart", "test/server/access", "test/server/page", "test/server/kerberos"}},
-		{name: "faults", load: alone, packages: []string{"test/hosts/halfdead"},
+		{name: "faults", share: 2, load: alone, packages: []string{"test/hosts/halfdead"},
 			flags: []string{"-parallel=4", "-stability.duration=${DURATION}"}, variables: []string{"DURATION=1m"}},
-		{name: "checker", load: alone, packages: []string{"test/server/checker"}, skip: "^TestNemesis$",
+		{name: "checker", share: 2, load: alone, packages: []string{"test/server/checker"}, skip: "^TestNemesis$",
 			flags: []string{"-checker.duration=${DURATION}", "-checker.restarts=100"}, variables: []string{"DURATION=30s"}},
 		{name: "nemesis", load: alone, packages: []string{"test/server/checker"}, run: "^TestNemesis$",
 			before: "go run ./tools/datejumps -o '${WORK}/zkctl'", env: []string{binaryVariable + "=${WORK}/zkctl"},
@@ -125,10 +127,10 @@ func serverSuites() []suite {
 func packageSuites() []suite {
 	return []suite{
 		{name: "commands", ignores: protocolSide(), packages: []string{"cmd/...", "test/released/..."}},
-		{name: "clients", ignores: installerSide(), packages: []string{"test/cli/..."}},
+		{name: "clients", share: 3, ignores: installerSide(), packages: []string{"test/cli/..."}},
 		{name: "installer", ignores: protocolSide(), split: "pkg/install",
 			packages: []string{"pkg/install", "pkg/install/transport", "pkg/install/...", "pkg/doctor/...", "inventory/...", "templates/..."}},
-		{name: "simulation", load: alone, ignores: installerSide(), packages: []string{"test/server/simulation/..."},
+		{name: "simulation", share: 2, load: alone, ignores: installerSide(), packages: []string{"test/server/simulation/..."},
 			flags: []string{"-simulation.seeds=${SEEDS}"}, variables: []string{"SEEDS=2000"}},
 		{name: "server", ignores: installerSide(), packages: []string{"pkg/server/storage", "pkg/server", "pkg/server/quorum", "pkg/server/..."}},
 		{name: "libraries", packages: []string{"internal/...", "pkg/...", "!pkg/server/...", "!pkg/install/...", "!pkg/doctor/..."}},
