@@ -33,7 +33,7 @@ func (o Options) SystemFor(name string) System {
 	if o.From != nil {
 		return o.From.system
 	}
-	return cmp.Or(o.System, System(os.Getenv(SystemVariable)), []System{Machine, Machine}[sample.Turn(name, 2)])
+	return cmp.Or(o.System, System(os.Getenv(SystemVariable)), []System{Machine, Debian13}[sample.Turn(name, 2)])
 }
 
 //go:embed debian13.sh
