@@ -6,7 +6,7 @@ installed() { dpkg-query -W -f '${db:Status-Status} ${Package}\n' "$@" 2>/dev/nu
 # What a server has, and what cases run on hosts.
 packages=(
   systemd-sysv dbus libpam-systemd openssh-server sudo cron adduser login netbase procps iproute2 iputils-ping nftables
-  e2fsprogs openssl curl perl python3 busybox tcsh krb5-user supervisor
+  e2fsprogs openssl curl perl python3 busybox tcsh krb5-user supervisor vim-tiny
   default-jre-headless $(installed libzookeeper-java zookeeper | sed "s,$,/$(. /etc/os-release && echo "$VERSION_CODENAME"),")
   # The machine has these only with the tier all.
   $(installed ufw monit runit daemontools ansible-core puppet-agent)

@@ -27,13 +27,13 @@ const (
 // SystemVariable names the environment variable that replaces the choice of [SystemFor].
 const SystemVariable = "ZKCTL_TEST_SYSTEM"
 
-// SystemFor returns the system of the hosts of a case. If the options leave it open, half of the names get each system, and
-// the other one with the next seed.
+// SystemFor returns the system of the hosts of a case. If the options leave it open, about half of the names get each
+// system. It is not [sample.Turn], or else a case that runs with every second seed would always get the same.
 func (o Options) SystemFor(name string) System {
 	if o.From != nil {
 		return o.From.system
 	}
-	return cmp.Or(o.System, System(os.Getenv(SystemVariable)), []System{Machine, Debian13}[sample.Turn(name, 2)])
+	return cmp.Or(o.System, System(os.Getenv(SystemVariable)), map[bool]System{false: Machine, true: Debian13}[sample.OneIn(2, name)])
 }
 
 //go:embed debian13.sh
