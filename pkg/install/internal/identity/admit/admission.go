@@ -259,7 +259,8 @@ func (ad *Admission) FindRenamed() {
 	for i, v := range ad.Hosts.Servers {
 		name := ad.Opts.Renamed[v.Name]
 		if m := ad.Hosts.ConnectedTo(v); m != nil && name == "" {
-			id, former := 0, spec.NameIn(m.Read(datadir.MarkFile(v.Paths.DataDir)), v)
+			// An interrupted run may have changed only one of the marks.
+			id, former := 0, cmp.Or(lists.Map(datadir.Of(v), func(dir string) string { return spec.NameIn(m.Read(datadir.MarkFile(dir)), v) })...)
 			if former != "" && ad.Hosts.Index(former) < 0 && m.Try(func() { id = m.MyID(v) }) == nil && id != 0 && cmp.Or(was.Hosts[i].ID, id) == id {
 				name = former
 			}
