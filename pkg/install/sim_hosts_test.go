@@ -91,7 +91,9 @@ func (h *simHost) text(file string) string {
 func (h *simHost) put(file, text string, mode os.FileMode) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.mkdir(path.Dir(file))
+	if h.mkdir(path.Dir(file)); strings.Contains(file, "/version-2") {
+		h.files[path.Dir(file)].owner = "zookeeper"
+	}
 	h.files[file] = &fakeFile{data: text, mode: mode, owner: "zookeeper", group: "zookeeper"}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/zkctl/zkctl/test/need"
 )
 
 // simScenarios has cases of the form "setup | faults | command", by the name of their file.
@@ -64,6 +66,7 @@ func (s *simulation) parseCase(text string) (simWorld, string) {
 // TestScenarios compares plans, notes and refusals with testdata/scenarios-*.txt. The hosts are in memory.
 func TestScenarios(t *testing.T) {
 	simulate(t, func(s *simulation) {
+		s.oneByOne = need.Current() == need.TierBasic // it is faster, and must give the same plans
 		for name, cases := range simScenarios {
 			var b strings.Builder
 			for _, text := range cases {

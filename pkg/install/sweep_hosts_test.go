@@ -33,9 +33,10 @@ import (
 
 // A liveRun is one run of a command.
 type liveRun struct {
-	fault  fault
-	cancel context.CancelFunc
-	dead   bool // the operator is
+	fault   fault
+	removes string // the name of a host, or ""
+	cancel  context.CancelFunc
+	dead    bool // the operator is
 
 	steps   []liveStep
 	touched contacts // since the last step

@@ -95,6 +95,7 @@ func (w *liveWorld) perform(line string, f fault, dry bool) (out outcome) {
 	w.run, w.runs = &liveRun{fault: f, cancel: cancel, last: time.Now()}, w.runs+1
 	w.told = append(w.told, "$ "+line)
 	c := simCommand(strings.Fields(line))
+	w.run.removes = c.value("remove")
 	o := w.options(c)
 	o.Connect, o.Reporter, o.Parallel, o.Timeout = w.connect, w, 1, liveTimeout // one host at a time gives each step the same number in each run
 	o.Lock, o.Command, o.Owner.PID = !dry && c[0] != "backup", "zkctl "+simEdit.ReplaceAllString(line, ""), gonePID+w.runs
@@ -229,6 +230,9 @@ func (w *liveWorld) Report(e Event) {
 	}
 }
 
+// givesUp matches the advice that no interruption may call for: work by hand, and whatever overrules a refusal or drops data.
+var givesUp = regexp.MustCompile(`;|--revert|--delete-data|--start-empty|^recover|^restore`)
+
 // complete repeats a command until it succeeds, and follows the advice of its errors in between.
 func (w *liveWorld) complete(line string) {
 	for range 3 {
@@ -241,7 +245,7 @@ func (w *liveWorld) complete(line string) {
 		}
 		if !slices.ContainsFunc(w.advised(line, out.err), func(step string) bool {
 			defer w.pause()
-			return step != line && !strings.Contains(step, ";") && w.perform(step, fault{}, false).accepted
+			return step != line && !givesUp.MatchString(step) && w.perform(step, fault{}, false).accepted
 		}) {
 			break
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/zkctl/zkctl/internal/runlock"
 	"github.com/zkctl/zkctl/internal/wire/givenup"
 	"github.com/zkctl/zkctl/pkg/install/internal/host/changelog"
+	"github.com/zkctl/zkctl/pkg/install/internal/host/driver"
 	"github.com/zkctl/zkctl/pkg/install/internal/identity/record"
 	"github.com/zkctl/zkctl/pkg/install/internal/spec"
 	"github.com/zkctl/zkctl/test/need"
@@ -126,6 +127,7 @@ func (w *liveWorld) strike(step int, moment string) {
 	case losesPower:
 		w.powerOff(w.hosts[f.host-1])
 		w.hosts[f.host-1].onAt = time.Time{}
+		w.mayPause = w.mayPause || w.hosts[f.host-1].name == w.run.removes // the others restart without its vote
 		w.settle()
 	}
 }
@@ -298,10 +300,11 @@ func (s *sweep) play(w *liveWorld, f fault) {
 		}
 	}
 	rest, times := s.completed[key], 1+spec.Count(s.again)
-	if n, most := first.idle+rest.idle, times*s.goal.idle+1; n > most {
-		w.fail("%d restarts change nothing, and at most %d may", n, most)
+	idle := first.idle + rest.idle
+	if most := times*s.goal.idle + 1; idle > most { // a restart in place is recorded afterwards, so the last one may be repeated
+		w.fail("%d restarts change nothing, and at most %d may", idle, most)
 	}
-	if n, most := first.elections+rest.elections, times*s.goal.elections+1+spec.Count(f.kind == losesPower); n > most {
+	if n, most := first.elections+rest.elections, times*s.goal.elections+1+spec.Count(f.kind == losesPower)+spec.Count(idle > s.goal.idle); n > most {
 		w.fail("there are %d elections, and at most %d are needed", n, most)
 	}
 }
@@ -368,12 +371,13 @@ func (s *sweep) judge(w *liveWorld) {
 var leftOver = []string{"/etc/zkctl", "/var/backups/zkctl"}
 
 // mayDiffer reports whether a part of a host's result may depend on the interruption. A migration that is given up has done only
-// some of its preparations, so only the server counts, and the files in /etc if the host has got the program.
+// some of its preparations, so only the server counts, and the files in /etc if the host has got the program. The way back may leave
+// the empty directory of a drop-in.
 func (s *sweep) mayDiffer(h *liveHost, name string) bool {
 	if s.instead != "" && name != theServer {
 		return !strings.HasPrefix(name, "/etc/") || !h.has(liveProgram) || name == "/etc/zkctl"
 	}
-	return slices.Contains(leftOver, name) && h.has(name)
+	return h.has(name) && (slices.Contains(leftOver, name) || h.java && strings.HasSuffix(name, ".service.d"))
 }
 
 func lineDiff(want, got string) (diff string) {
@@ -398,13 +402,15 @@ func (w *liveWorld) result(h *liveHost) map[string]string {
 	on := func(m map[string]bool) []string {
 		return lists.Filter(slices.Sorted(maps.Keys(m)), func(name string) bool { return m[name] })
 	}
-	out := map[string]string{"the services": fmt.Sprintln(on(h.enabled), on(h.running), on(h.linked), on(h.users), h.daemon, h.java, h.reread && h.server != nil)}
+	linked := lists.Filter(on(h.linked), func(script string) bool { return h.has(driver.InitFile(script)) }) // other links do nothing
+	out := map[string]string{"the services": fmt.Sprintln(on(h.enabled), on(h.running), linked, on(h.users), h.daemon, h.java, h.reread && h.server != nil)}
 	if s := h.server; s != nil {
 		out[theServer] = fmt.Sprintln(h.serves(), s.data.write == w.acked, s.data.snapshot) + listText(s.members)
 	}
 	for name, f := range h.files {
 		switch text := f.data; {
 		case strings.Contains(name, "/version-2") || strings.Contains(name, ".dynamic.") || path.Base(name) == changelog.Name:
+		case path.Ext(name) == ".lock" && h.server == nil: // it expires, and no run comes to a host that has left
 		case path.Dir(name) == record.SystemDir: // revisions tell the story, which a host that has left does not hear to its end
 			text, revisions, _ := strings.Cut(text, `"revisions"`)
 			out["the record"] = w.general(text) + fmt.Sprintln("done:", h.server == nil || strings.LastIndex(revisions, `"done": true`) == strings.LastIndex(revisions, `"done"`))
