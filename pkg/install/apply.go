@@ -82,7 +82,7 @@ func (s *Session) recorded(ctx context.Context, what string, do func(context.Con
 }
 
 // checkUnchanged plans again under the lock and fails if there are changes that the shown plan does not have. It is
-// fine if some are no longer needed.
+// fine if some are no longer needed, or only concern the records, which the run itself has changed since.
 func (s *scope) checkUnchanged(ctx context.Context, shown Plan) error {
 	shown.job.Ahead = false
 	now, err := s.plan(ctx, shown.job)
@@ -92,7 +92,7 @@ func (s *scope) checkUnchanged(ctx context.Context, shown Plan) error {
 	for i, h := range now.Hosts {
 		was := shown.Hosts[i]
 		for _, c := range h.Changes {
-			if !slices.ContainsFunc(was.Changes, func(o Change) bool { return o.What == c.What && o.Diff == c.Diff }) {
+			if c.Step != "record" && !slices.ContainsFunc(was.Changes, func(o Change) bool { return o.What == c.What && o.Diff == c.Diff }) {
 				return plan.ChangedMeanwhile(h.Host, c.What)
 			}
 		}
