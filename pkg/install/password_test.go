@@ -12,6 +12,7 @@ import (
 	"github.com/zkctl/zkctl/internal/testutil"
 	"github.com/zkctl/zkctl/inventory"
 	"github.com/zkctl/zkctl/pkg/install/internal/secure/authplan"
+	"github.com/zkctl/zkctl/test/need"
 	"github.com/zkctl/zkctl/test/sample"
 )
 
@@ -56,6 +57,8 @@ func withKeys(t *testing.T, n int, keys string) *inventory.Inventory {
 }
 
 func TestGeneratedPasswordStaysOnTheHosts(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	f := runFakes(t, 3)
 	password := sharedPassword(t, f)
 	if other := sharedPassword(t, runFakes(t, 3)); other == password {
@@ -75,6 +78,8 @@ func TestGeneratedPasswordStaysOnTheHosts(t *testing.T) {
 }
 
 func TestHostThatLeavesLosesThePassword(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	remove := func(t *testing.T, f fakes) {
 		c, err := planRemove(t, f, 5, "zk5")
 		must(t, err)
@@ -104,6 +109,8 @@ func TestHostThatLeavesLosesThePassword(t *testing.T) {
 }
 
 func TestServerLoginsOfAnInstalledEnsemble(t *testing.T) {
+	testutil.NoRace(t)
+	need.Integration(t)
 	const open, guard = "auth: {servers: {open: true}}", "/etc/zkctl/managed-auth/" + authplan.GuardName
 	t.Setenv("SERVERS", "the password of the inventory")
 	f := runFakes(t, 3)
