@@ -4,6 +4,7 @@ package sample
 
 import (
 	"hash/fnv"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
@@ -106,6 +107,6 @@ func Rotate(t testing.TB, i, n int) {
 // OneIn reports true for about one of n names. The choice changes with [Seed].
 func OneIn(n uint64, name string) bool {
 	hash := fnv.New64a()
-	hash.Write([]byte(strconv.FormatUint(Seed(), 10) + name))
-	return hash.Sum64()>>32%n == 0
+	hash.Write([]byte(name))
+	return rand.New(rand.NewPCG(Seed(), hash.Sum64())).Uint64N(n) == 0 // the hashes of similar names share many bits
 }
