@@ -367,17 +367,17 @@ func (s *sweep) judge(w *liveWorld) {
 	}
 }
 
-// leftOver has the empty directories that an interrupted removal may leave. Nothing tells the next run that they are zkctl's.
-var leftOver = []string{"/etc/zkctl", "/var/backups/zkctl"}
-
 // mayDiffer reports whether a part of a host's result may depend on the interruption. A migration that is given up has done only
-// some of its preparations, so only the server counts, and the files in /etc if the host has got the program. The way back may leave
-// the empty directory of a drop-in.
+// some of its preparations, so only the server counts, and the files in /etc if the host has got the program.
+//
+// An empty directory may stay if the run has ended right after removing the file that showed it to be zkctl's. That of a drop-in
+// must go, except in a migration.
 func (s *sweep) mayDiffer(h *liveHost, name string) bool {
 	if s.instead != "" && name != theServer {
 		return !strings.HasPrefix(name, "/etc/") || !h.has(liveProgram) || name == "/etc/zkctl"
 	}
-	return h.has(name) && (slices.Contains(leftOver, name) || h.java && strings.HasSuffix(name, ".service.d"))
+	stays := h.has(name) && h.files[name].mode.IsDir() && !s.goal.hosts[h.id-1].has(name)
+	return stays && (path.Dir(name) != driver.UnitDir || strings.Contains(s.setup, "apache"))
 }
 
 func lineDiff(want, got string) (diff string) {
