@@ -255,7 +255,7 @@ func (r *runner) checkPackages(tasks []*task) error {
 	for pattern := range strings.FieldsSeq(r.packages) {
 		has := func(dir string) bool { return matches([]string{pattern}, dir) }
 		if !slices.ContainsFunc(tasks, func(t *task) bool { return slices.ContainsFunc(t.dirs, has) }) {
-			return fmt.Errorf("%s has no tests here: name a folder such as ./pkg/...", pattern)
+			return fmt.Errorf("%s has no tests here: name folders as in ./pkg/... or ./inventory", pattern)
 		}
 	}
 	return nil
