@@ -120,6 +120,16 @@ func TestConfig(t *testing.T) {
 	}
 }
 
+func TestConfigKeepsAdminServerOnLoopback(t *testing.T) {
+	r, dir := newReturn(t, "3.8.0")
+	text := oldText + "admin.serverAddress=127.0.0.1\n"
+	r.Old.Properties, _ = config.ParseProperties([]byte(text))
+	put(t, dir+"/zoo.cfg", text)
+	if files, err := Config(t.Context(), r); len(files) > 0 || err != nil {
+		t.Errorf("got %q, %v, want no change", files, err)
+	}
+}
+
 func TestConfigRefuses(t *testing.T) {
 	add := func(lines string) func(*Return, string) {
 		return func(r *Return, dir string) { r.ZooCfg = append(r.ZooCfg, strings.ReplaceAll(lines, "DIR", dir)...) }

@@ -66,5 +66,6 @@ func (e *edit) keepsExposure(key, was, now string) bool {
 	if key == "4lw.commands.whitelist" { // every inventory has one, and adopt used to add conf
 		return now == was+", conf" || e.Old.Setting(key) == "" && !strings.HasPrefix(e.Server.Apache.Version, "3.4")
 	}
-	return key == apache.IPv4Key
+	// Without its key, zkctl's AdminServer listens on loopback, but Apache's on all addresses.
+	return key == apache.IPv4Key || key == "admin.serverAddress" && now == ""
 }
