@@ -33,6 +33,9 @@ func FromInventory(ctx context.Context, server inventory.Server, others ...inven
 		Service: cmp.Or(a.Kerberos.Principal, a.Login.Service), Services: make(map[string]string),
 	}
 	for _, o := range others {
+		if o.ClientAddress == server.ClientAddress { // several servers can share it
+			o = server
+		}
 		if service := cmp.Or(o.Auth.Kerberos.Principal, o.Auth.Login.Service); service != "" {
 			k.Services[o.ClientAddress] = service
 		}

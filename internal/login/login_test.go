@@ -90,3 +90,17 @@ func TestFromInventory(t *testing.T) {
 		}
 	}
 }
+
+func TestServersShareAClientAddress(t *testing.T) {
+	servers := make([]inventory.Server, 2)
+	for i := range servers {
+		servers[i].ClientAddress, servers[i].Auth.Login.Service = "127.0.0.1", fmt.Sprint("zookeeper/zk", i)
+	}
+	for _, v := range servers {
+		s, err := FromInventory(t.Context(), v, servers...)
+		testutil.Must(t, err)
+		if got := s.Kerberos.Services[v.ClientAddress]; got != v.Auth.Login.Service {
+			t.Errorf("the login for %s asks for %s", v.Auth.Login.Service, got)
+		}
+	}
+}
