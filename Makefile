@@ -70,7 +70,7 @@ test-sample: runner ## cases that test-integration has left out, for MINUTES (4)
 verify: runner ## lint, and the suites that the change since BASE concerns; 15 minutes (root on Debian)
 	@$(call runner,verify,test-deps test-binary) $(if $(BASE),-base '$(BASE)')
 
-qualify: runner ## all suites, or SUITES, on one commit; four hours; continues after an interruption, and with RESUME=yes after a fix (root on Debian)
+qualify: runner ## all suites, or SUITES, on one commit, for hours; continues after an interruption, and with RESUME=yes after a fix (root on Debian)
 	@$(call runner,qualify,$(ALL_DEPS) $(RELEASED)) $(if $(RESUME),-resume '$(RESUME)') $(SUITES)
 
 test-status: runner ## the report of the last make qualify, and how many commits came after it

@@ -100,6 +100,10 @@ func (r *runner) qualify(ctx context.Context) (err error) {
 	if err := errors.Join(r.report.write(r.table), r.runTasks(ctx, tasks)); err != nil {
 		return err
 	}
+	if ctx.Err() != nil {
+		r.remark("make qualify continues where this run was interrupted.")
+		return nil
+	}
 	if slices.ContainsFunc(chosen, func(s suite) bool { return r.report.rows[s.name].result == failed }) {
 		r.remark("Commit a fix. make qualify RESUME=yes then repeats the failed cases.")
 		return errFailed

@@ -17,7 +17,7 @@ func TestTrials(t *testing.T) {
 	for i, top := range []string{"/etc/zk", "/boot/zk", "/home/zk", "/root/zk", "/run/user/zk", "/tmp/zk", "/var/tmp/zk", "/dev/shm/zk",
 		"/to-home/new/zk", "/to-tmp/zk", "/to-usr/zk", "/via-home/zk", "/usr/local/50% zk", "/home/50% zk"} {
 		if sample.Full() || i%3 == turn("places", 3) {
-			scenes = append(scenes, scene{"in" + strings.ReplaceAll(top, "/", " "), func(t *testing.T, w *world) { jobsBelow(t, w, top) }, 1})
+			scenes = append(scenes, scene{"in" + strings.NewReplacer("/", " ", "%", " percent").Replace(top), func(t *testing.T, w *world) { jobsBelow(t, w, top) }, 1})
 		}
 	}
 	play(t, testbed.Systemd, scenes...)
