@@ -91,7 +91,7 @@ func TestErrorsNameTheStep(t *testing.T) {
 			most = 3
 		}
 		switch {
-		case scriptFragment.MatchString(said):
+		case scriptFragment.MatchString(strings.ReplaceAll(said, "; do not ", " ")): // an advice, and no loop
 			t.Errorf("%s shows a script after %d packets:\n%s", args[0], packets, said)
 		case hostTwice.MatchString(recorded.ReplaceAllString(said, "")), lost > most:
 			t.Errorf("%s repeats itself after %d packets:\n%s", args[0], packets, said)
